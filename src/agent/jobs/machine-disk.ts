@@ -15,26 +15,35 @@ import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
-import { getErrorMessage, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { BackupError } from "../backup/backup-error.ts";
 import { deriveBackupKeys } from "../backup/backup-format.ts";
 import type { BackupStoreAccess } from "../backup/open-store.ts";
 import { getAgentFolder } from "../member/agent-folder.ts";
-import { type DataLocation, listAside, locateAside, locateStaged } from "../member/data/data-location.ts";
+import {
+  type DataLocation,
+  findExistingFolder,
+  listAside,
+  locateAside,
+  locateStaged,
+} from "../member/data/data-location.ts";
 import { withDiskErrors } from "../member/data/disk-errors.ts";
 import { installStaged } from "../member/data/install-staged.ts";
 import { clearData } from "../member/data/move-data-aside.ts";
 import { hasUnusedLog, readData, readIdentity } from "../member/data/read-data.ts";
 import { statData } from "../member/data/stat-data.ts";
+import { tryMoves } from "../member/data/try-moves.ts";
 import type { BuildOptions, Disk } from "../ports/disk.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { ListedBackup, StoredData } from "../rules/machine-status.ts";
 import type { BackupOrigin } from "../rules/recovery-request.ts";
+import { raceWithAbort } from "../support/race-with-abort.ts";
 import { runBackupJob } from "./run-backup-job.ts";
 import { JOB_MEMORY_MIB, runJob } from "./run-job.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
@@ -50,8 +59,10 @@ export interface MachineDiskOptions extends DataLocation {
   readonly logger: Logger;
 }
 
-const LIST_TIMEOUT_MS = 10_000;
-const TRANSFER_TIMEOUT_MS = 3_600_000;
+/** A recovery waits for the listing, and must not wait long for a bucket that is gone. */
+const LIST_STALL_MS = 10_000;
+/** A disk counts as hung if it takes this long to create and remove a few folders. */
+const HUNG_MS = 20_000;
 /**
  * Enough for more than a year of hourly backups. A longer listing fails, because truncating it could hide the wanted
  * backup.
@@ -75,6 +86,7 @@ export class MachineDisk implements Disk {
     string,
     { readonly fingerprint: string; readonly data: StoredData | undefined }
   >();
+  #triedMoves: Promise<void> | undefined;
 
   constructor(options: MachineDiskOptions) {
     const { dataDir, walDir } = options;
@@ -100,8 +112,7 @@ export class MachineDisk implements Disk {
 
   getFreeWalBytes(): number | undefined {
     // The new log is staged beside the old one, in a folder that a new machine has yet to create.
-    let folder = dirname(resolve(this.#staged.walDir));
-    while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
+    const folder = findExistingFolder(dirname(this.#staged.walDir));
     try {
       return statSync(folder).dev === statSync(this.#own.dataDir).dev ? undefined : measureFreeBytes(folder);
     } catch {
@@ -156,6 +167,23 @@ export class MachineDisk implements Disk {
     removeProxyFolder(dataDir);
   }
 
+  tryMoves(signal: AbortSignal): Promise<void> {
+    // Callers share a try that has not ended, because on a hung disk each one would block another of Node's threads.
+    this.#triedMoves ??= new Promise((succeed, reject) => {
+      const problem = `the disk of ${this.#own.dataDir} or of its log has not responded for ${HUNG_MS / 1000} s`;
+      const advice = "look for disk errors with `dmesg`";
+      const timeout = new IoTimeout(HUNG_MS, () =>
+        reject(new EnvironmentError("data_dir", problem, { advice })),
+      );
+      const end = (): void => {
+        timeout.clear();
+        this.#triedMoves = undefined;
+      };
+      tryMoves(this.#own).finally(end).then(succeed, reject);
+    });
+    return raceWithAbort(this.#triedMoves, signal);
+  }
+
   moveAside(reason: string): void {
     withDiskErrors("move the member's data aside", () => clearData(this.#own, reason, this.#options.logger));
   }
@@ -166,10 +194,9 @@ export class MachineDisk implements Disk {
   ): Promise<readonly ListedBackup[] | undefined> {
     if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
     const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1 };
-    const step = { action: "list the backups", location: input.location, timeoutMs: LIST_TIMEOUT_MS };
-    const backups = await runBackupJob(step, signal, (limited) => runJob("listBackups", input, limited));
+    const backups = await runBackupJob("listBackups", input, signal, { stallMs: LIST_STALL_MS });
     if (backups.length <= LISTED_MAX) return backups;
-    throw new BackupError(step.action, `${input.location} has more than ${LISTED_MAX} of them`, {
+    throw new BackupError("list the backups", `${input.location} has more than ${LISTED_MAX} of them`, {
       advice: "move those that you do not need now to another place",
     });
   }
@@ -177,8 +204,7 @@ export class MachineDisk implements Disk {
   async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
     const input = { ...this.#readAccess(origin), name, file: this.#fetched };
     this.#prepareWork(this.#fetched);
-    const step = { action: "fetch a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
-    await runBackupJob(step, signal, (limited) => runJob("fetchBackup", input, limited));
+    await runBackupJob("fetchBackup", input, signal);
   }
 
   async backUpStopped(
@@ -193,10 +219,7 @@ export class MachineDisk implements Disk {
     };
     this.#prepareWork();
     const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
-    const step = { action: "store a backup", location: input.location, timeoutMs: TRANSFER_TIMEOUT_MS };
-    const name = await runBackupJob(step, signal, (limited) =>
-      runJob("backUpStopped", input, limited, memoryMib),
-    );
+    const name = await runBackupJob("backUpStopped", input, signal, { memoryMib });
     this.#options.logger.info("saved a backup", { to: input.location, name });
     return name;
   }
@@ -209,7 +232,7 @@ export class MachineDisk implements Disk {
     if (data !== undefined) this.#inspected.delete(data.dataDir);
     const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
     const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
-    const leftIds = await runJob("buildCluster", input, signal, estimateMemoryMib(bytes));
+    const leftIds = await runJob("buildCluster", input, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#warnOfQuota();
     return leftIds;
   }
@@ -250,7 +273,7 @@ export class MachineDisk implements Disk {
     if (fingerprint === "") return readData(location);
     const known = this.#inspected.get(location.dataDir);
     if (known?.fingerprint === fingerprint) return known.data;
-    const data = await runJob("inspectData", location, signal, estimateMemoryMib(bytes));
+    const data = await runJob("inspectData", location, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#inspected.set(location.dataDir, { fingerprint, data });
     return data;
   }

@@ -37,6 +37,8 @@ export type Condition =
   | "diskFull"
   | "littleSpace"
   | "littleWalSpace"
+  | "walIsMountPoint"
+  | "stateIsReadOnly"
   | "buildFails"
   | "backupsHidden"
   | "bucketReadOnly"

@@ -45,6 +45,7 @@ export async function stageCluster(
     walDir: wal,
     bumpTo: () => revision,
     clearsAlarms: true,
+    clearsVersions: true,
     omitsRevision: isObsolete,
   });
   return source.leftIds;
