@@ -13,6 +13,8 @@ export interface InterfaceAddress {
   readonly isLoopback?: boolean;
   /** An IPv6 privacy address, or a deprecated one. It will disappear within days. */
   readonly isTemporary?: boolean;
+  /** The machine only hosts it, as for keepalived or kube-vip, so it may be on other machines too, now or later. */
+  readonly isFloating?: boolean;
 }
 
 export interface AddressFacts {
@@ -29,41 +31,85 @@ export interface AddressFacts {
 }
 
 export type AddressChoice =
-  | { readonly type: "use"; readonly chosen: InterfaceAddress; readonly reason: string }
+  | {
+      readonly type: "use";
+      readonly chosen: InterfaceAddress;
+      readonly reason: string;
+      readonly warning?: string;
+    }
   | ({ readonly type: "wait" | "reject" } & Problem);
 
 const SET_ADDRESS =
   "set --address (QUORATE_ADDRESS) to an address, a network or an interface of this machine";
+const NAME_ADDRESS = "if one of them belongs to this machine for good, set --address to that address";
 
 /** Chooses an address, or says why to wait or to give up. @throws UsageError if `wanted` is an invalid network. */
 export function chooseAddress(facts: AddressFacts): AddressChoice {
-  const { wanted, local, last, isEarly } = facts;
-  if (wanted !== "") return chooseWanted(facts);
+  const choice = facts.wanted === "" ? chooseUnaided(facts) : chooseWanted(facts);
+  if (choice.type !== "use" || isIP(facts.wanted) !== 0) return choice;
+  const warning = findDoubt(choice.chosen, facts);
+  return warning === undefined ? choice : { ...choice, warning };
+}
+
+function chooseUnaided(facts: AddressFacts): AddressChoice {
+  const { local, last, isEarly } = facts;
   if (last === undefined) return chooseByRoute(facts);
   const kept = local.find(({ address }) => address === last.address);
   if (kept !== undefined) return use(kept, "the member has used it before");
+  if (isEarly) return waitForLast(last);
   const successor = findSibling(last, local);
   if (successor !== undefined) return use(successor, `it has replaced ${last.address} on ${last.device}`);
-  // At boot, another interface may be up first, and the member must not move there.
-  if (isEarly) return { type: "wait", problem: `the member's address ${last.address} is not up yet` };
   const routed = chooseByRoute(facts);
   return routed.type === "use" ? routed : use(last, "the member has used it before, although it is down now");
 }
 
 function chooseWanted({ wanted, local, last, isEarly }: AddressFacts): AddressChoice {
-  const network = isIP(wanted) !== 0 || wanted.includes("/") ? new Networks([wanted]) : undefined;
-  const isWanted = ({ address, device }: InterfaceAddress): boolean =>
-    network?.has(address) ?? device === wanted;
+  const isWanted = createMatcher(wanted);
   const matches = rank(local.filter(isWanted));
-  const chosen = matches.find(({ address }) => address === last?.address) ?? matches[0];
-  if (chosen !== undefined) return use(chosen, `--address is ${wanted}`);
+  const reason = `--address is ${wanted}`;
+  const named = isIP(wanted) !== 0 ? matches[0] : matches.find(({ address }) => address === last?.address);
+  if (named !== undefined) return use(named, reason);
+  if (isEarly && last !== undefined && isWanted(last)) return waitForLast(last);
+  const chosen = matches.find(isLasting);
+  if (chosen !== undefined) return use(chosen, reason);
+  if (matches.length > 0)
+    return {
+      type: isEarly ? "wait" : "reject",
+      problem: `--address ${wanted} only matches floating or temporary addresses: ${formatAddresses(matches)}`,
+      advice: NAME_ADDRESS,
+    };
   const usable = listUsable(local);
-  const mayAppear = usable.length === 0 || (last !== undefined && isWanted(last));
   return {
-    type: isEarly && mayAppear ? "wait" : "reject",
+    type: isEarly && usable.length === 0 ? "wait" : "reject",
     problem: `--address ${wanted} matches no address of this machine, which has ${formatAddresses(usable)}`,
     advice: `${SET_ADDRESS}; to advertise a DNS name or a forwarded address, set etcd's --initial-advertise-peer-urls to https://HOST:2380 instead`,
   };
+}
+
+function createMatcher(wanted: string): (address: InterfaceAddress) => boolean {
+  const network = isIP(wanted) !== 0 || wanted.includes("/") ? new Networks([wanted]) : undefined;
+  return ({ address, device }) => network?.has(address) ?? device === wanted;
+}
+
+/**
+ * At boot, another interface or a floating address may be up before DHCP has answered. While such an address is alone
+ * on its interface, it looks like an ordinary one.
+ */
+function waitForLast({ address }: InterfaceAddress): AddressChoice {
+  return { type: "wait", problem: `the member's address ${address} is not up yet` };
+}
+
+/** Returns why an address that the operator has not named may be the wrong one. */
+function findDoubt(chosen: InterfaceAddress, { wanted, local, last }: AddressFacts): string | undefined {
+  const { address } = chosen;
+  if (address === last?.address)
+    return isLasting(chosen) ? undefined : `${address} is a floating or temporary address`;
+  if (last !== undefined) return `the member moves from ${last.address} to ${address}`;
+  const isWanted = createMatcher(wanted || chosen.device);
+  const rivals = local.filter(
+    (each) => each !== chosen && isWanted(each) && isIP(each.address) === isIP(address) && !each.isTemporary,
+  );
+  return rivals.length === 0 ? undefined : `${formatAddresses(rivals)} would match as well as ${address}`;
 }
 
 function chooseByRoute({ local, towardsCluster, ofDefaultRoute, isEarly }: AddressFacts): AddressChoice {
@@ -71,6 +117,13 @@ function chooseByRoute({ local, towardsCluster, ofDefaultRoute, isEarly }: Addre
   if (routed !== undefined) return use(routed, "it routes to the cluster");
   const usable = listUsable(local);
   const [first] = usable;
+  const fleeting = local.filter((each) => !isLasting(each));
+  if (first === undefined && fleeting.length > 0)
+    return {
+      type: "wait",
+      problem: `this machine only has floating or temporary addresses: ${formatAddresses(fleeting)}`,
+      advice: NAME_ADDRESS,
+    };
   if (first === undefined)
     return {
       type: "wait",
@@ -100,15 +153,19 @@ function use(chosen: InterfaceAddress, reason: string): AddressChoice {
 }
 
 /**
- * Returns the local address `source`, or a stable address on the same interface if `source` is temporary. The kernel
- * prefers a privacy address as the source, but the peers need an address that lasts.
+ * Returns the local address `source`, or else a lasting address on the same interface. The kernel prefers a privacy
+ * address as the source, and may also choose a floating one, but the peers need an address that lasts.
  */
 function findStable(
   source: string | undefined,
   local: readonly InterfaceAddress[],
 ): InterfaceAddress | undefined {
   const found = local.find(({ address }) => address === source);
-  return found?.isTemporary ? findSibling(found, local) : found;
+  return found === undefined || isLasting(found) ? found : findSibling(found, local);
+}
+
+function isLasting({ isTemporary, isFloating }: InterfaceAddress): boolean {
+  return !isTemporary && !isFloating;
 }
 
 function findSibling(
@@ -127,13 +184,13 @@ function findMostCommon(sources: readonly string[]): string | undefined {
 
 function listUsable(local: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
   // A machine gives itself an address in 169.254.0.0/16 while it waits for DHCP.
-  return rank(local.filter(({ address, isLoopback }) => !isLoopback && !address.startsWith("169.254.")));
+  const remote = local.filter(({ address, isLoopback }) => !isLoopback && !address.startsWith("169.254."));
+  return rank(remote.filter(isLasting));
 }
 
-/** IPv4 comes first, and temporary addresses last. */
+/** IPv4 comes first. */
 function rank(addresses: readonly InterfaceAddress[]): readonly InterfaceAddress[] {
-  const weigh = ({ address, isTemporary }: InterfaceAddress): number => isIP(address) + (isTemporary ? 1 : 0);
-  return addresses.toSorted((a, b) => weigh(a) - weigh(b));
+  return addresses.toSorted((a, b) => isIP(a.address) - isIP(b.address));
 }
 
 function formatAddresses(addresses: readonly InterfaceAddress[]): string {

@@ -5,7 +5,12 @@ import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { createAbortableClock } from "../support/abortable-clock.ts";
 import { createWaitLog } from "../support/wait-log.ts";
 import { type AddressChoice, type AddressFacts, chooseAddress } from "./choose-address.ts";
-import { findDefaultSource, findSourceAddress, findUnlisted, listLocalAddresses } from "./local-network.ts";
+import {
+  classifyLocalAddresses,
+  findDefaultSource,
+  findSourceAddress,
+  findUnlisted,
+} from "./local-network.ts";
 
 /** After this time, a machine chooses among the addresses that it has. It only keeps waiting if it has none at all. */
 const NETWORK_WAIT_MS = 30_000;
@@ -51,7 +56,7 @@ async function collectFacts(
   const peerUrls = needsRoutes ? await readPeerUrls() : undefined;
   const towardsCluster = peerUrls && (await findSources(peerUrls));
   const ofDefaultRoute = await findDefaultSource();
-  const listed = listLocalAddresses();
+  const listed = await classifyLocalAddresses();
   const named = new Set([wanted, last?.address ?? "", ofDefaultRoute ?? "", ...(towardsCluster ?? [])]);
   for (const { address } of listed) named.delete(address);
   const unlisted = await Promise.all([...named].map(findUnlisted));

@@ -46,7 +46,11 @@ export async function prepareMachine(given: JoinCommand, context: StartContext):
     context.logger.warn("keeping etcd's own defaults, which are unencrypted", { reason });
     return keepSettings(given, reason);
   }
-  const { chosen, reason } = await locate(given, previousRun, context);
+  const { chosen, reason, warning } = await locate(given, previousRun, context);
+  if (warning !== undefined)
+    context.logger.warn("check this machine's address, and set --address if it is wrong", {
+      reason: warning,
+    });
   const { address, device } = chosen;
   const name = etcd.readSetting("name") || previousRun.name || hostname();
   const key = findTokenKey(settings.token);

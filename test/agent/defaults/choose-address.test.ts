@@ -7,6 +7,9 @@ const PRIVATE = { address: "10.0.0.7", device: "eth1" };
 const PRIVACY = { address: "fd00::abcd", device: "eth1", isTemporary: true };
 const STABLE = { address: "fd00::7", device: "eth1" };
 const GONE = { address: "10.9.0.7", device: "wg0" };
+const ON_LOOPBACK = { address: "10.0.0.100", device: "lo", isFloating: true };
+const FLOATING = { ...ON_LOOPBACK, device: "eth1" };
+const NEXT = { address: "10.0.0.6", device: "eth1" };
 const FACTS: AddressFacts = {
   wanted: "",
   local: [LOOPBACK, PUBLIC, PRIVACY, STABLE, PRIVATE],
@@ -45,7 +48,41 @@ test.for<[string, Partial<AddressFacts>, string]>([
     { last: STABLE, towardsCluster: undefined },
     STABLE.address,
   ],
-  ["a member follows its interface", { last: { ...PRIVATE, address: "10.0.0.6" } }, PRIVATE.address],
+  ["a member waits for its address although its interface has another", { last: NEXT }, "wait"],
+  ["a member follows its interface in the end", { last: NEXT, isEarly: false }, PRIVATE.address],
+  [
+    "a member never follows a floating address",
+    { local: [FLOATING], last: NEXT, isEarly: false },
+    NEXT.address,
+  ],
+  [
+    "a member never follows a temporary address",
+    { local: [PRIVACY], last: STABLE, isEarly: false },
+    STABLE.address,
+  ],
+  [
+    "a floating source gives way",
+    { local: [FLOATING, PRIVATE], towardsCluster: [FLOATING.address] },
+    PRIVATE.address,
+  ],
+  ["a floating address is no network", { ...OFFLINE, local: [FLOATING], isEarly: false }, "wait"],
+  [
+    "--address skips a floating address",
+    { wanted: "10.0.0.0/24", local: [ON_LOOPBACK, PRIVATE] },
+    PRIVATE.address,
+  ],
+  ["--address waits for an ordinary address", { wanted: "eth1", local: [PUBLIC, FLOATING, PRIVACY] }, "wait"],
+  [
+    "--address never settles for a floating one",
+    { wanted: "eth1", local: [FLOATING], isEarly: false },
+    "reject",
+  ],
+  [
+    "--address may name a floating address",
+    { wanted: FLOATING.address, local: [ON_LOOPBACK] },
+    FLOATING.address,
+  ],
+  ["--address waits for the last address among its matches", { wanted: "eth1", last: NEXT }, "wait"],
   ["a member waits for a slow interface", { last: GONE }, "wait"],
   ["a member leaves an interface that stays away", { last: GONE, isEarly: false }, PUBLIC.address],
   ["a member starts even without a network", { ...OFFLINE, last: GONE, isEarly: false }, GONE.address],
@@ -59,4 +96,28 @@ test.for<[string, Partial<AddressFacts>, string]>([
 ])("%s", ([, facts, expected]) => {
   const choice = chooseAddress({ ...FACTS, ...facts });
   expect(choice.type === "use" ? choice.chosen.address : choice.type).toBe(expected);
+});
+
+test.for<[string, Partial<AddressFacts>, string | undefined]>([
+  ["one address of each family", { wanted: "eth1" }, undefined],
+  [
+    "several matches",
+    { wanted: "10.0.0.0/8", local: [PRIVATE, GONE] },
+    "10.9.0.7 (wg0) would match as well as 10.0.0.7",
+  ],
+  [
+    "several matches and a last address",
+    { wanted: "10.0.0.0/8", local: [PRIVATE, GONE], last: GONE },
+    undefined,
+  ],
+  ["a move", { last: NEXT, isEarly: false }, "the member moves from 10.0.0.6 to 10.0.0.7"],
+  ["a move that --address names", { wanted: PRIVATE.address, last: NEXT }, undefined],
+  [
+    "a last address that floats",
+    { local: [FLOATING], last: FLOATING },
+    "10.0.0.100 is a floating or temporary address",
+  ],
+])("a machine warns only of a doubtful choice: %s", ([, facts, expected]) => {
+  const choice = chooseAddress({ ...FACTS, ...facts });
+  expect(choice.type === "use" ? choice.warning : choice.type).toBe(expected);
 });
