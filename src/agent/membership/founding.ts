@@ -26,7 +26,7 @@ import {
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
 import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
-import { isSameFounder, supersedes } from "#wire/signed/supersedes.ts";
+import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
 import type { NonceMark } from "../ports/nonce-mark.ts";
 import { sharesUrl } from "../rules/decide-join.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
@@ -35,7 +35,11 @@ import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-
 const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };
 /** The pause doubles with each failed request. The service can ask for a longer one, up to a limit. */
 const RETRY = { minMs: 1000, maxMs: 30_000, askedMaxMs: 300_000 };
-const LOST_FOUNDERS = "; if most founders are lost, get a new join URL with `quorate new --signed`";
+const LOST_FOUNDERS =
+  "; if most founders are lost or have registered a wrong address, get a new join URL with `quorate new --signed`";
+
+const CORRECT_ADDRESS =
+  "check that the founders run, and that the agent's port is open; if an address is wrong, restart that machine with the right --address";
 
 /** The token's messages, after their signatures have been verified. */
 export interface FoundingTokenState {
@@ -59,13 +63,20 @@ export interface FoundingPorts {
   readonly probe: { readViews(urls: readonly string[]): Promise<readonly PeerView[]> };
   /** Implemented by `FounderChecks`, which documents the errors. */
   readonly checks: {
-    beforeRegistration(others: readonly SignedRegistration[]): Promise<void>;
-    beforeStart(others: readonly SignedRegistration[]): Promise<void>;
+    beforeRegistration(others: readonly SignedRegistration[]): Promise<FounderCalls>;
+    beforeStart(others: readonly SignedRegistration[]): Promise<FounderCalls>;
   };
   readonly mark: NonceMark;
   /** `date` is this machine's time of day, in milliseconds since 1970. */
   readonly clock: JoinClock & { readonly date: () => number };
   readonly logger: JoinLogger;
+}
+
+/** The result of calling the other founders' agents. */
+export interface FounderCalls {
+  readonly reached: number;
+  /** Describes each founder that was not reached. */
+  readonly failures: readonly string[];
 }
 
 export interface PeerView {
@@ -144,11 +155,18 @@ export class Founding {
     const state = await this.#readOrRestore();
     const step = await this.#decide(state);
     if (step.type !== "register") return step;
-    await this.#ports.checks.beforeRegistration(this.#listOthers(state.registrations));
+    const calls = await this.#ports.checks.beforeRegistration(this.#listOthers(state.registrations));
     // The checks take time, so read the token again: other founders may have registered meanwhile.
     const current = await this.#readOrRestore();
     const next = await this.#decide(current);
-    return next.type === "register" ? this.#decide(await this.#register(current.registrations)) : next;
+    if (next.type !== "register") return next;
+    const size = this.#descriptor?.size ?? 0;
+    const others = this.#listOthers(current.registrations);
+    if (others.length + 1 < size || reachesMajority(calls.reached, size))
+      return this.#decide(await this.#register(current.registrations, calls.reached));
+    // The next round calls the founders that have registered during the checks.
+    if (others.length > calls.reached + calls.failures.length) return next;
+    throw new EnvironmentError("address_unreachable", describeMinority(calls), { advice: CORRECT_ADDRESS });
   }
 
   async #decide(state: FoundingTokenState): Promise<FoundingStep> {
@@ -206,7 +224,7 @@ export class Founding {
     if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
       return "the discovery service lists one machine twice";
     const others = registrations.filter((each) => !isSameFounder(each, this.#self));
-    await this.#ports.checks.beforeStart(others);
+    const calls = await this.#ports.checks.beforeStart(others);
     const cluster = buildInitialCluster(registrations.map(toMemberValue), token);
     const clusterId = foundCluster(cluster.members, token).id;
     const own = computeMemberId(this.#self.peerUrls, token);
@@ -227,6 +245,10 @@ export class Founding {
       }
     }
     checkFounderProtection(this.#self.protection, others);
+    // Without a majority, the member would only write data that ties this machine to a cluster that never serves. If a
+    // founder runs, then it has reached one.
+    const isFounded = latest !== undefined || probed.length > 0;
+    if (!isFounded && !reachesMajority(calls.reached, descriptor.size)) return describeMinority(calls);
     // Check the window again, because the machine may have been paused during the probe.
     return this.#checkWindow(descriptor) ?? cluster;
   }
@@ -243,7 +265,7 @@ export class Founding {
     );
   }
 
-  #register(registrations: readonly SignedRegistration[]): Promise<FoundingTokenState> {
+  #register(registrations: readonly SignedRegistration[], reached: number): Promise<FoundingTokenState> {
     const { mark, token, clock } = this.#ports;
     const { name, peerUrls, agentPort, protection } = this.#self;
     const nonce = mark.read() ?? mark.create();
@@ -260,6 +282,7 @@ export class Founding {
       peerUrls,
       nonce,
       replaces,
+      reached,
       agentPort,
       protection,
     });
@@ -358,6 +381,10 @@ function checkDistinct(self: Registrant, other: Registrant): void {
 function describeExclusion(own: Registrant | undefined): string {
   if (own === undefined) return "other machines have registered as the founders";
   return `the token was completed while this machine was ${toMemberValue(own)}, so it can found the cluster only with that name and address`;
+}
+
+function describeMinority({ failures }: FounderCalls): string {
+  return `a majority of the founders must reach each other, but ${failures.join(", ")}`;
 }
 
 function toWaitForReport(reason: string, advice = ""): FoundingStep {

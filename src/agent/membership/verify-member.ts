@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
@@ -12,6 +13,7 @@ import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { formatMemberLabel, listVoters } from "../rules/decide-join.ts";
 import { type AccessFailure, explainAccessFailure } from "../rules/explain-access-failure.ts";
+import { isLocalUrl } from "./checks/remote-urls.ts";
 
 /** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;
@@ -48,7 +50,7 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
     peerUrls.some((url) => isSameMemberList(views.get(url), current)),
   );
   const failures: AccessFailure[] = [];
-  for (const { id: memberId, clientUrls } of await listCandidates(agreeing, search)) {
+  for (const { id: memberId, clientUrls, peerUrls } of await listCandidates(agreeing, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
         failures.push({
@@ -63,7 +65,10 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
         return connection;
       } catch (error) {
         connection.close();
-        failures.push(classifyClientFailure(error, url));
+        const failure = classifyClientFailure(error, url);
+        // A member that has advertised its own address has the right settings. It has swapped addresses since then.
+        const hasMoved = failure.cause === "wrong-address" && isOwnAddress(url, peerUrls);
+        failures.push(hasMoved ? { cause: "unreachable", text: `another member has ${url} now` } : failure);
       }
     }
   }
@@ -78,6 +83,11 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   }
   if (failures.length === 0) fail("no voting member that answers has published its client URLs");
   throw explainAccessFailure(failures);
+}
+
+function isOwnAddress(clientUrl: string, peerUrls: readonly string[]): boolean {
+  const host = parseDialTarget(clientUrl)?.host;
+  return !isLocalUrl(clientUrl) && peerUrls.some((url) => parseDialTarget(url)?.host === host);
 }
 
 /** Lists the failures in sorted order, so that the same failures always give the same log line. */
@@ -120,7 +130,7 @@ async function findAgreedMembers(
     winner?.list ??
     fail(
       `${votes.map(({ url }) => url).join(" and ")} disagree about the members`,
-      "if that lasts, stop the one that is no longer a member",
+      "a member that is cut off from the leader has an old list; if that lasts, check that the members reach each other's peer URLs",
     )
   );
 }

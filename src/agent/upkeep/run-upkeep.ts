@@ -47,7 +47,7 @@ const NO_MEMBER_LIST: Problem = {
 export interface UpkeepPorts {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
   readCluster(identity: MemberIdentity): Promise<ObservedCluster>;
-  /** Resolves once the cluster lists the member with this machine's peer URLs. */
+  /** Keeps the member listed with this machine's peer URLs. */
   updatePeerUrls(location: ClusterLocation, own: Member): Promise<void>;
   /** Makes one attempt. @throws the error that would stop a newcomer. */
   checkHealing(location: ClusterLocation): Promise<void>;
@@ -198,8 +198,8 @@ class UpkeepRun {
     // A member publishes its client URLs when it first runs. Unix sockets are not listed, so having a leader also
     // counts as started.
     const hasStarted = own.name !== "" && (own.clientUrls.length > 0 || hasLeader(status?.member));
-    const others = cluster.members.filter((member) => member !== own);
-    const peerUrls = [machine.contact, ...others].flatMap((each) => each.peerUrls);
+    // Keep the member's old URLs, because a peer may have them now.
+    const peerUrls = [machine.contact, ...cluster.members].flatMap((each) => each.peerUrls);
     return {
       hasStarted,
       fault: hasStarted ? undefined : fault,

@@ -70,6 +70,8 @@ export interface SignedRegistration extends Signed {
   readonly nonce: string;
   /** The nonces of the earlier disks that have held this founder's slot, up to `REPLACED_MAX`. */
   readonly replaces?: readonly string[] | undefined;
+  /** How many of the other founders this machine has just reached. An agent of version 0.4 does not say. */
+  readonly reached?: number | undefined;
   readonly agentPort?: number | undefined;
   readonly protection?: Protection | undefined;
 }

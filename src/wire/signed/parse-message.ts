@@ -116,6 +116,7 @@ const FIELDS = {
     protection: v.optional(PROTECTION),
     nonce: NONCE,
     replaces: v.optional(defineList(NONCE, 0, REPLACED_MAX)),
+    reached: v.optional(defineNumber(0, MEMBERS_MAX)),
   }),
   report: defineObject<Fields<"report">>({
     ...SETTINGS,

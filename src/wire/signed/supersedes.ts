@@ -1,5 +1,6 @@
 /**
- * Decides which of a founder's registrations is the current one. The service and the founders must agree on this. Pure.
+ * Decides which of a founder's registrations is the current one, and which may complete the token. The service and the
+ * founders must agree on this. Pure.
  */
 import type { SignedRegistration } from "./messages.ts";
 
@@ -20,4 +21,12 @@ export function supersedes(
 ): boolean {
   const nonces = [stored.nonce, ...(stored.replaces ?? [])];
   return other.time <= stored.time && (nonces.includes(other.nonce) || isSameFounder(stored, other));
+}
+
+/**
+ * Whether a founder that reaches this many others is part of a majority. Only such a founder may complete the token,
+ * because no founder can correct its address after that.
+ */
+export function reachesMajority(reached: number, size: number): boolean {
+  return reached + 1 > size / 2;
 }

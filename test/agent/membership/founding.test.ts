@@ -41,7 +41,7 @@ interface ScriptedResponse {
  */
 function machine(
   answer: (nowMs: number) => ScriptedResponse,
-  { joinOnly = false, views = [] as PeerView[] } = {},
+  { joinOnly = false, views = [] as PeerView[], isReachable = (_nowMs: number): boolean => true } = {},
 ) {
   const seen = { nowMs: 1, nonce: undefined as string | undefined, posts: [] as Envelope[], requests: 0 };
   const request = (_url: URL, { body }: { body?: unknown }) => {
@@ -52,6 +52,10 @@ function machine(
     const json = status === 200 ? { ...state, registrations: [...registrations, ...own] } : { cause: "no" };
     return Promise.resolve({ status, headers, body: JSON.stringify(json), bytes: new Uint8Array() });
   };
+  const callFounders = (others: readonly { name: string }[]) => {
+    const failures = isReachable(seen.nowMs) ? [] : others.map(({ name }) => `a cannot reach ${name}`);
+    return Promise.resolve({ reached: others.length - failures.length, failures });
+  };
   const founding = new Founding(
     { name: "a", peerUrls: getPeerUrls("a"), protection: { peer: "plain", client: "plain" }, joinOnly },
     {
@@ -59,7 +63,7 @@ function machine(
         new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
       ),
       probe: { readViews: () => Promise.resolve(views) },
-      checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
+      checks: { beforeRegistration: callFounders, beforeStart: callFounders },
       mark: {
         read: () => seen.nonce,
         create: () => (seen.nonce = OWN_NONCE),
@@ -218,4 +222,20 @@ test("a founder that has moved after the token was completed learns its register
   expect(await founding.previewStep()).toMatchObject({
     reason: expect.stringContaining("old=http://old:2380"),
   });
+});
+
+test("the last founder leaves the token open until it reaches a majority", async () => {
+  const answer = { descriptor: descriptor(2), registrations: [registration("b")] };
+  const { founding, seen } = machine(() => answer, { isReachable: () => false });
+  await expect(founding.begin()).rejects.toThrow("still waiting");
+  expect(seen.posts).toEqual([]);
+});
+
+test("a founder of a complete token starts only once it reaches a majority", async () => {
+  const { founding, seen } = machine(
+    (nowMs) => ({ descriptor: descriptor(2), registrations: nowMs === 1 ? [] : [registration("b")] }),
+    { isReachable: (nowMs) => nowMs > MINUTE },
+  );
+  expect((await founding.begin()).type).toBe("found");
+  expect(seen.nowMs).toBeGreaterThan(MINUTE);
 });

@@ -50,10 +50,12 @@ function create(token: SignedToken, size: number): Promise<unknown> {
 function startFounder(token: SignedToken, nonce: string, date: number): Promise<FoundingResult> {
   const mark = { read: () => nonce, create: () => nonce, remove() {} };
   const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
+  const callFounders = (others: readonly unknown[]) =>
+    Promise.resolve({ reached: others.length, failures: [] });
   const ports = {
     token: openReader(token),
     probe: { readViews: () => Promise.resolve([]) },
-    checks: { beforeRegistration: () => Promise.resolve(), beforeStart: () => Promise.resolve() },
+    checks: { beforeRegistration: callFounders, beforeStart: callFounders },
     mark,
     clock,
     logger: silentLogger,

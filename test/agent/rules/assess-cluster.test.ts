@@ -261,8 +261,8 @@ describe("the status of a cluster without a leader", () => {
   it.for([
     { what: "a stopped member", machines: [alone, answer(2, WAITING)] },
     {
-      what: "a member at a new address",
-      machines: [alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })],
+      what: "members that are all at new addresses",
+      machines: [1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: [`http://10.0.9.${n}:2380`] })),
     },
     { what: "an empty machine", machines: [alone, answer(2, { ...SPARE, activity: { type: "starting" } })] },
     { what: "a foreign machine with an expired certificate", machines: [alone, answer(4, expired)] },
@@ -293,6 +293,11 @@ describe("the status of a cluster without a leader", () => {
     for (const [verdict, text] of [
       [evaluate([alone], { peer: RUNS }), "majority"],
       [evaluate([alone, answer(2, LEADERLESS)]), "majority"],
+      [evaluate([alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })]), "majority"],
+      [
+        evaluate([1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: listMember(3 - n).peerUrls }))),
+        "majority",
+      ],
       [evaluate([alone, answer(2, { member: undefined, activity: { type: "starting" } })]), "majority"],
       [evaluate([answer(1, early)]), "certificates (m1)"],
       [evaluate([answer(1, expired)], { agent: EXPIRED }), "certificates (m1, m3)"],
@@ -314,6 +319,13 @@ describe("the status of a cluster without a leader", () => {
   it("counts the machines that a new cluster still needs", () => {
     expect(readFirst(evaluate([answer(1, SPARE)]))).toMatch(/^not-formed.* 2 more machines/);
     expect(readFirst(evaluate([answer(1, SPARE)], { size: 1 }))).toMatch(/^not-formed.*logs/);
+  });
+
+  it("does not ask for more machines while a founder that it cannot reach is waiting", () => {
+    const announcements = [{ name: "m2", reason: "m2 cannot reach m1" }];
+    expect(readFirst(evaluate([answer(1, SPARE)], { size: 2, announcements }))).toMatch(
+      /^not-formed.*last said: m2 cannot reach m1.*logs/,
+    );
   });
 });
 

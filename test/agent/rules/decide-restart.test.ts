@@ -128,7 +128,8 @@ test.for([
   ["http://127.0.0.1:1", "http://127.0.0.1:2", "update"],
   ["http://m3:2380", "http://localhost:2380", "reject"],
   ["https://m3:2380", "http://m3:2380", "reject"],
-  ["http://m3:2380", "http://m2:2380", "wait"],
+  ["http://m3:2380", "http://m2:2380", "park"],
+  ["https://m3:1", "http://m3:2380", "reject"],
 ])("a member that is listed at %s and advertises %s decides to %s", ([listed, advertised, expected]) => {
   expect(decideMove(member(3, advertised), [member(1), member(2), member(3, listed)]).type).toBe(expected);
 });
@@ -140,6 +141,17 @@ test("a member does not update its URLs if it is a learner, is not listed, or ha
   expect(
     decideMove({ ...moved, peerUrls: ["b", "c", "a"] }, [{ ...moved, peerUrls: ["c", "a", "b"] }]).type,
   ).toBe("stay");
+});
+
+test("a member parks the voter that has its URL at a free port, but waits for a learner", () => {
+  const moved = member(3, "http://m2:2380");
+  const members = [member(1, "http://m2:1"), member(3)];
+  expect(decideMove(moved, [...members, member(2)])).toEqual({
+    type: "park",
+    holder: member(2),
+    to: ["http://m2:2"],
+  });
+  expect(decideMove(moved, [...members, { ...member(2), isLearner: true }]).type).toBe("wait");
 });
 
 test("a member may add a URL, but no plain one unless it has one already", () => {

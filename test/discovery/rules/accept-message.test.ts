@@ -209,3 +209,12 @@ test("the warnings of a running cluster follow its report, and do not mistake un
     ["the fault", "4 members"].map((text) => expect.stringContaining(text) as string),
   );
 });
+
+test("only a founder that has reached a majority completes the token", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  for (const n of [1, 2, 3]) token.send({ ...registration(NOW, n), reached: 0 });
+  expect(token.cluster.members).toHaveLength(2);
+  token.send({ ...registration(NOW, 3), reached: 1 });
+  expect(token.cluster.members).toHaveLength(3);
+});

@@ -1,6 +1,7 @@
 /** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
+
+import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
 import type { Machine } from "#agent/ports/machine.ts";
-import { decideMove } from "#agent/rules/decide-move.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
 import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
@@ -10,8 +11,9 @@ import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
 import { RETENTION_MS } from "./checkers/space-is-kept-safely.ts";
+import { createMovePorts } from "./etcd/create-move-ports.ts";
 import { createProgram } from "./etcd/create-program.ts";
-import { changeMember, listVoters, toMember } from "./etcd/log.ts";
+import { listVoters } from "./etcd/log.ts";
 import { openMaintenance } from "./etcd/open-maintenance.ts";
 import type { Host } from "./host.ts";
 import type { Process } from "./process.ts";
@@ -60,7 +62,7 @@ function createUpkeepPorts(
   context: AgentContext,
   signal: AbortSignal,
 ): UpkeepPorts {
-  const { world, member, url } = host;
+  const { world, member } = host;
   return {
     readCluster() {
       if (host.has("noReporter"))
@@ -79,21 +81,8 @@ function createUpkeepPorts(
         alarms: cluster.alarms,
       });
     },
-    async updatePeerUrls({ peerUrls }, { id }) {
-      for (; ; await process.sleep(1000, signal)) {
-        const urls = [url, ...(context.introducedUrls ?? peerUrls)];
-        const peers = urls.map((each) => world.network.findMember(host, each));
-        const leader = peers.find(
-          (peer) => peer?.data.cluster === member?.data.cluster && peer?.leader !== undefined,
-        )?.leader;
-        if (!member?.isActive || !leader?.confirm()) continue;
-        const { last } = leader.data;
-        const { type } = decideMove({ id, peerUrls: [url] }, last.members.map(toMember));
-        if (type === "stay") return;
-        if (type === "update" && leader.propose(changeMember(last, member.id, { peerUrls: [url] })))
-          return world.states.add("address updated");
-      }
-    },
+    updatePeerUrls: (location, own) =>
+      new PeerUrlKeeper(context, createMovePorts(host, process, signal), { location, own }, signal).run(),
     checkHealing: () => Promise.resolve(),
     backUp: () => keepBackingUp(host, process, context, signal),
     openMaintenance: () => openMaintenance(host, process, signal),

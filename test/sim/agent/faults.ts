@@ -50,6 +50,29 @@ function addUnfitHost(world: World, spoil: (host: Host) => () => unknown): void 
   host.powerOn();
 }
 
+/** Restarts each of these machines with the address of the next one. */
+export function rotateAddresses(hosts: readonly Host[]): void {
+  const addresses = hosts.map(({ address }) => address);
+  for (const [at, host] of hosts.entries()) host.moveTo(addresses[(at + 1) % hosts.length]).powerOn();
+}
+
+/**
+ * Restarts the machine with an address that no other machine reaches. Returns a function that does what the operator is
+ * advised to do, and restarts it with a corrected `--address`.
+ * @param isPrivateToAll Whether the operator does not reach it either.
+ */
+export function usePrivateAddress(host: Host, isPrivateToAll = true): () => void {
+  const { address } = host.moveTo().powerOn();
+  const open = host.world.network.block(
+    (from, to) =>
+      (isPrivateToAll || !(from instanceof Operator)) && "address" in to && to.address === address,
+  );
+  return () => {
+    open();
+    if (host.address === address) host.moveTo().powerOn();
+  };
+}
+
 const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) => unknown>> = {
   powerCut({ some, later }) {
     for (const each of some) {
@@ -118,11 +141,15 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   allNewAddresses({ world }) {
     for (const each of world.hosts) each.moveTo().powerOn();
   },
-  swappedAddresses({ world, host }) {
-    const other = world.random.pick(world.hosts);
-    const { address } = host;
-    host.moveTo(other.address).powerOn();
-    other.moveTo(address).powerOn();
+  swappedAddresses({ world, host, some }) {
+    const others = world.random.chance(500) ? some : [world.random.pick(world.hosts)];
+    rotateAddresses([...new Set([host, ...others])]);
+  },
+  privateAddresses({ world, some, later }) {
+    for (const each of some) {
+      const correct = usePrivateAddress(each, world.random.chance(500));
+      later(correct);
+    }
   },
   spare({ world }) {
     if (world.hosts.length < HOSTS_MAX) world.addHost().powerOn().flags.joinOnly = world.random.chance(200);
@@ -217,6 +244,7 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
   };
   if (time.now === 0 && events.includes("serviceLies"))
     for (const event of ["serviceLies", "spare", "spare"] as const) inject(event);
+  if (time.now === 0 && events.includes("privateAddresses")) inject("privateAddresses");
   const first = events.find((event) => event === enabled[0]);
   if (first !== undefined) time.after(random.below(forMs / 2), () => inject(first));
   if (events.length > 0) {

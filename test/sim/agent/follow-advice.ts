@@ -1,7 +1,7 @@
 /** Models an operator who does nothing but follow the advice in the command's output and in the machines' logs. */
 import type { SilentMember } from "#agent/rules/silent-members.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
-import { changeMember, listVoters } from "./etcd/log.ts";
+import { listVoters } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
 import type { Command, CommandResult, Operator } from "./operator.ts";
 import type { World } from "./world.ts";
@@ -62,10 +62,7 @@ export function addMachines(world: World, leader: EtcdMember | undefined): void 
   for (let count = world.hosts.filter(isUsable).length; count < wanted; count++) world.addHost().powerOn();
 }
 
-/**
- * Follows the advice in the members' logs about a token that somebody has tampered with, and about two swapped
- * addresses.
- */
+/** Follows the advice in the members' logs about a token that somebody has tampered with, and about copied disks. */
 export async function repairCluster(world: World, operator: Operator, leader: EtcdMember): Promise<void> {
   const { service, attacker, hosts, clusters } = world;
   const { cluster } = leader.data;
@@ -88,15 +85,7 @@ export async function repairCluster(world: World, operator: Operator, leader: Et
     // The machine that had the copy now waits, because the copy has left its name on this member.
     const listedName = leader.data.last.members.find(({ id }) => id === member?.id)?.name;
     const blocksName = listedName !== name && hosts.some((each) => each.name === listedName && !each.member);
-    const holder = leader.data.last.members.find(
-      ({ id, peerUrls }) => id !== member?.id && peerUrls.includes(url),
-    );
-    // A restart does not free a URL, and it may cost the quorum that is needed for that.
-    if (holder === undefined && (isMisplaced || blocksName) && cluster.hasRunCopy) member?.exit(137);
-    if (holder !== undefined && member?.data.cluster === cluster && leader.confirm())
-      leader.propose(
-        changeMember(leader.data.last, holder.id, { peerUrls: [`http://unused-${world.createId()}:2380`] }),
-      );
+    if ((isMisplaced || blocksName) && cluster.hasRunCopy) member?.exit(137);
   }
 }
 

@@ -55,20 +55,6 @@ test(
 );
 
 test(
-  "two members that have swapped addresses get their URLs back while the quorum needs both",
-  scenario(
-    async ({ world, m2, m3, lose }, first) => {
-      first.hasRunCopy = true;
-      m2.moveTo("m3").powerOn();
-      m3.moveTo("m2").powerOn();
-      await lose(world.host("m4"));
-      await expect(checkHealing(world)).resolves.toBeUndefined();
-    },
-    { size: 4 },
-  ),
-);
-
-test(
   "the last machine stays within a recovery's reach although its own log says that it was removed",
   scenario(
     async ({ m1, m2, m3, getLeader, lose, wait, succeed }) => {

@@ -23,6 +23,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
   const { time, trace } = world;
   const enabled = [...(isStormy ? STORM : []), ...drawFaults(random)];
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
+  else if (disturbsFounding) enabled.push("privateAddresses");
   const { stackTraceLimit } = Error;
   let failure: SimFailure | undefined;
   let restTicks = 0;

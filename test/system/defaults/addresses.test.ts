@@ -1,21 +1,22 @@
-/** The choice of an address, with real interfaces and routes. */
+/** The choice of an address, and the repair of wrong ones, with real interfaces and routes. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { toMemberCommand } from "#test/interop/agent/under-join.ts";
 import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { openLab, type Place } from "#test/support/lab/lab.ts";
 import { ADMIN_PATH, createBridge, Machine, probeMachines } from "#test/support/lab/machine.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
 const machines = probeMachines(UNSHARE);
+const POLLING = { timeout: 120_000, interval: 1000 };
 const SECOND_INTERFACE = `ip link add eth1 type veth peer name cable; ip link set cable up; ip link set eth1 up
 ip address add 192.168.7.2/24 dev eth1`;
 
-/** Two machines on one bridge, and a service that sees all IPv4 requests come from a NAT's address. */
+/** Three machines on one bridge, and a service that sees all IPv4 requests come from a NAT's address. */
 async function openNetwork(context: TestContext, size: number, host = "10.0.0.1", found = etcd35) {
   const [lab, [kind]] = openLab(context, requireBoth(found, machines));
   const hub = await openNamespace(lab, { nameserver: "127.0.0.1" });
@@ -27,7 +28,8 @@ nft 'table ip nat { chain input { type nat hook input priority 100; iifname hub 
   const env = { QUORATE_JOIN_URL: await service.newSignedToken(size) };
   const a = new Machine(lab, "one", "10.0.1.1", hub);
   const b = new Machine(lab, "two", "10.0.1.2", hub);
-  await Promise.all([a.plugIn(), b.plugIn()]);
+  const c = new Machine(lab, "three", "10.0.1.3", hub);
+  await Promise.all([a.plugIn(), b.plugIn(), c.plugIn()]);
   const start = (place: Machine, flags: readonly string[] = [], hostName = place.name): Program => {
     const home = join(lab.dir, place.name);
     mkdirSync(home, { recursive: true });
@@ -45,7 +47,9 @@ nft 'table ip nat { chain input { type nat hook input priority 100; iifname hub 
       place: hub,
     });
   };
-  return { a, b, service, start, listMembers };
+  const readStatus = async (place: Place = hub): Promise<string> =>
+    (await lab.run(QUORATE, ["status"], { place, env })).output;
+  return { a, b, c, service, start, listMembers, readStatus };
 }
 
 test("a machine waits for its network, takes the route to the cluster, and keeps its address and name", async (context) => {
@@ -99,4 +103,76 @@ test("--address settles the choice between two interfaces, but only with this ma
   );
   expect(await explain("--address=10.0.0.0/8")).toContain("peer-urls: https://10.0.1.1:2380");
   expect(await explain("--address=10.0.1.2")).toContain("matches no address of this machine");
+
+  // Floating addresses: on lo, alone on a device, secondary, labelled, and deprecated.
+  await a.configure(`ip address add 10.0.3.1/32 dev lo; ip address add 10.0.3.9/32 dev cable
+ip address add 10.0.3.3/32 dev eth0; ip address add 10.0.3.4/16 dev eth0; ip address add 10.0.3.5/16 dev eth0 label eth0:1
+ip address add fd00::3:1/64 dev eth0 nodad preferred_lft 0; ip address add fd00::3:2/128 dev lo nodad`);
+  expect(await explain("--address=10.0.0.0/8")).toMatch(
+    /would match as well.*peer-urls: https:..10.0.1.1:2380/s,
+  );
+  expect(await explain("--address=10.0.3.0/24")).toContain("only matches floating or temporary addresses");
+  expect(await explain("--address=fd00::/8")).toContain("only matches floating or temporary addresses");
+  // A /32 is the machine's own if it sends from it, as in some clouds.
+  await a.configure("ip route add 10.0.3.8/30 dev cable");
+  expect(await explain("--address=10.0.3.0/24")).toContain("peer-urls: https://10.0.3.9:2380");
+});
+
+test("founders that cannot reach each other wait, and a corrected --address is enough", async (context) => {
+  const { a, b, start, listMembers, readStatus } = await openNetwork(context, 2);
+  await a.configure(`${SECOND_INTERFACE}; ip route add default via 192.168.7.1`);
+  await b.configure(`${SECOND_INTERFACE.replace("7.2", "8.2")}; ip route add default via 192.168.8.1`);
+  const wrong = [start(a), start(b)];
+  await Promise.any(
+    wrong.map((each) => each.waitForOutput(/a majority of the founders must reach each other/)),
+  );
+  await expect.poll(() => readStatus(a), POLLING).toMatch(/not formed yet.*with the right --address/);
+  await Promise.all(wrong.map((each) => each.stop()));
+
+  const flags = ["--address=10.0.1.0/24"];
+  const corrected = [start(a, flags), start(b, flags)] as const;
+  await Promise.all(corrected.map((each) => each.waitForOutput(SERVING)));
+  const members = await listMembers(a.address);
+  expect(members).toMatch(/one, https:..10.0.1.1:2380/);
+  expect(members).toMatch(/two, https:..10.0.1.2:2380/);
+
+  // At the next boot, a floating address is up before DHCP has answered.
+  await corrected[1].stop();
+  await b.configure("ip -4 address flush dev eth0; ip address add 10.0.1.100/16 dev eth0");
+  const early = start(b, flags);
+  await early.waitForOutput(/the member's address 10.0.1.2 is not up yet/);
+  await b.configure("ip address add 10.0.1.2/16 dev eth0");
+  await early.waitForOutput(SERVING);
+  expect(await listMembers(a.address)).toBe(members);
+});
+
+test.for([
+  ["etcd", etcd35],
+  ["quorate node", quorateNode],
+] as const)("%s repairs two swapped addresses, and then three rotated ones", async ([, found], context) => {
+  const { a, b, c, start, listMembers, readStatus } = await openNetwork(context, 3, "10.0.0.1", found);
+  const hosts = [a, b, c];
+  const listIds = async () => (await listMembers(a.address)).match(/^\w+, started, \w+/gm);
+  let programs = hosts.map((each) => start(each));
+  await Promise.all(programs.map((each) => each.waitForOutput(SERVING)));
+  const ids = await listIds();
+  for (const addresses of [
+    [a.address, c.address, b.address],
+    [b.address, a.address, c.address],
+  ]) {
+    for (const pid of hosts.flatMap((each) => each.listProcesses())) process.kill(pid, "SIGKILL");
+    await Promise.all(programs.map((each) => each.waitForExit()));
+    for (const [at, host] of hosts.entries())
+      await host.configure(`ip -4 address flush dev eth0; ip address add ${addresses[at]}/16 dev eth0
+ip neighbour flush all; ip link set eth0 down; ip link set eth0 up`);
+    // Naming the address saves the wait for the last one.
+    programs = hosts.map((host, at) => start(host, [`--address=${addresses[at]}`]));
+    for (const [at, { name }] of hosts.entries())
+      await expect
+        .poll(() => listMembers(a.address), POLLING)
+        .toContain(`${name}, https://${addresses[at]}:2380`);
+    expect(await listIds()).toEqual(ids);
+    await expect.poll(() => readStatus(), POLLING).toContain("is healthy");
+    expect(programs.map(({ output }) => output).join()).not.toMatch(/--advertise-client-urls|stop the one/);
+  }
 });

@@ -2,6 +2,8 @@
 import type { Contact } from "#agent/rules/contact.ts";
 import { checkFounderVersions, type ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import type { AgentContext } from "#agent/state/agent-context.ts";
+import { isSameFounder } from "#wire/signed/supersedes.ts";
+import type { FounderCalls } from "../founding.ts";
 import { callAgent, checkReachable } from "./call-back.ts";
 import { checkLocalMachine, checkNoProxy, tryProgram } from "./check-local-machine.ts";
 
@@ -23,26 +25,31 @@ export class FounderChecks {
    * Runs all checks before this machine registers.
    * @throws RefusedError, or EnvironmentError if waiting may help.
    */
-  async beforeRegistration(others: readonly Contact[]): Promise<void> {
+  async beforeRegistration(others: readonly Contact[]): Promise<FounderCalls> {
     const { machine } = this.#context;
     checkNoProxy(machine, others);
     if (!this.#isMachineChecked) await checkLocalMachine(this.#context, this.#signal);
     this.#isMachineChecked = true;
-    await Promise.all([checkReachable(machine, others, this.#signal), this.#callFounders(others)]);
+    const [calls] = await Promise.all([
+      this.#callFounders(others),
+      checkReachable(machine, others, this.#signal),
+    ]);
     this.#compareVersions(others, false);
+    return calls;
   }
 
   /**
    * Checks the other founders again, because those that registered at the same time have not seen each other yet.
    * @throws RefusedError
    */
-  async beforeStart(others: readonly Contact[]): Promise<void> {
+  async beforeStart(others: readonly Contact[]): Promise<FounderCalls> {
     checkNoProxy(this.#context.machine, others);
     // If an earlier process registered this machine, the program may have been replaced since then.
     if (!this.#isMachineChecked) await tryProgram(this.#context, this.#signal);
     this.#isMachineChecked = true;
-    await this.#callFounders(others.filter(({ name }) => !this.#logged.has(name)));
+    const calls = await this.#callFounders(others);
     this.#compareVersions(others, true);
+    return calls;
   }
 
   #compareVersions(others: readonly Contact[], isRegistered: boolean): void {
@@ -53,22 +60,31 @@ export class FounderChecks {
     checkFounderVersions(this.#context.programVersion, founders, isRegistered);
   }
 
-  /**
-   * Collects the founders' versions. A founder that does not respond is only logged, because a majority can start
-   * without it and replace it later.
-   */
-  async #callFounders(others: readonly Contact[]): Promise<void> {
+  /** Finds out which founders answer at their registered addresses, and collects their versions. */
+  async #callFounders(others: readonly Contact[]): Promise<FounderCalls> {
+    const results = await Promise.all(others.map((other) => this.#callFounder(other)));
+    const failures = results.filter((failure) => failure !== undefined).toSorted();
+    return { reached: others.length - failures.length, failures };
+  }
+
+  /** Returns undefined if the founder answers, or else a description of the failure. */
+  async #callFounder(other: Contact): Promise<string | undefined> {
     const { agents, contact, logger } = this.#context.machine;
-    const call = async (other: Contact): Promise<void> => {
-      const failure = await callAgent(agents, other, this.#signal, ({ name, programVersion }) => {
-        if (name === other.name && programVersion !== undefined) this.#versions.set(name, programVersion);
+    // A private address may lead to another machine from here, or to the founder after it has changed its address.
+    let stranger: string | undefined;
+    const silence = await callAgent(agents, other, this.#signal, (status) => {
+      const { name, peerUrls, programVersion } = status;
+      if (!isSameFounder(status, other))
+        stranger = `${other.peerUrls.join(",")} (the agent of ${name} answers, with ${peerUrls.join(",")})`;
+      else if (programVersion !== undefined) this.#versions.set(name, programVersion);
+    });
+    const cause = silence ?? stranger;
+    const failure = cause && `${contact.name} cannot reach ${other.name} at ${cause}`;
+    if (failure !== undefined && failure !== this.#logged.get(other.name))
+      logger.warn("a founder does not answer; check that it runs, its --address, and the firewall", {
+        reason: failure,
       });
-      if (failure !== undefined && failure !== this.#logged.get(other.name))
-        logger.warn("a founder does not answer; check that it runs, its --address, and the firewall", {
-          reason: `${contact.name} cannot reach ${other.name} at ${failure}`,
-        });
-      this.#logged.set(other.name, failure);
-    };
-    await Promise.all(others.map(call));
+    this.#logged.set(other.name, failure);
+    return failure;
   }
 }

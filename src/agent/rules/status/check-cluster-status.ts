@@ -37,7 +37,7 @@ export function checkClusterStatus(view: ClusterStatusView, hints: TokenHints): 
     checkAnswers(view, hints) ??
       checkAttempts(view) ??
       checkSplit(view) ??
-      checkFormed(view) ??
+      checkFormed(view, hints) ??
       checkQuorum(view) ??
       checkSize(view, hints),
     ...checkAlarms(view, hints),
@@ -119,14 +119,24 @@ function checkSplit({ machines, clusterId }: ClusterStatusView): StatusFinding |
   );
 }
 
-function checkFormed({ clusterId, machines, size }: ClusterStatusView): StatusFinding | undefined {
+function checkFormed(
+  { clusterId, machines, size }: ClusterStatusView,
+  { announcements = [] }: TokenHints,
+): StatusFinding | undefined {
   if (clusterId !== undefined) return undefined;
-  const missing = (size ?? 0) - machines.length;
+  // A founder with a wrong address runs although it does not answer, and only its announcement says why it waits.
+  const silent = announcements.filter(({ name }) => !machines.some((each) => each.name === name));
+  const reasons = [
+    ...machines.flatMap(({ name, activity: { reason } }) => (reason ? `${name} is waiting: ${reason}` : [])),
+    ...silent.map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`),
+  ];
+  const missing = (size ?? 0) - machines.length - silent.length;
   const advice =
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}`
-      : "if this lasts, see the machines' logs";
-  return createFinding("not-formed", "the cluster has not formed yet", advice);
+      : "if this lasts, see the machines' logs, and `quorate docs cluster/join-checks`";
+  const problem = ["the cluster has not formed yet", ...(missing > 0 && silent.length === 0 ? [] : reasons)];
+  return createFinding("not-formed", problem.join("; "), advice);
 }
 
 /**
@@ -162,16 +172,17 @@ function checkQuorum(view: ClusterStatusView): StatusFinding | undefined {
 }
 
 /**
- * Whether a voter may be running and reachable. A member at a new address does not count, because the others keep
- * calling the old one.
+ * Whether a voter may be running and reachable. A member that has moved only counts if it has another member's address,
+ * where the agents find it, or if it can dial a member that has not moved.
  */
 function mayVote(voter: ReportedMember, view: ClusterStatusView): boolean {
   if (view.silent.some(({ id, mayRun }) => id === voter.id && mayRun)) return true;
-  return view.machines.some(
+  const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
+  const hasAnchor = running.some((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] }));
+  return running.some(
     (machine) =>
       findMembership(machine, view) === voter &&
-      sharesUrl(machine, voter) &&
-      (machine.member !== undefined || machine.activity.type === "starting"),
+      (hasAnchor || view.members.some((member) => sharesUrl(machine, member))),
   );
 }
 

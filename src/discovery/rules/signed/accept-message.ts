@@ -13,7 +13,7 @@ import {
   type SignedMessage,
   type SignedRegistration,
 } from "#wire/signed/messages.ts";
-import { isSameFounder, supersedes } from "#wire/signed/supersedes.ts";
+import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
 import { checkDomain } from "../check-domain.ts";
 import {
   isSealed,
@@ -188,6 +188,9 @@ function acceptRegistration(
   const oldRank = stored.findIndex((each) => each.nonce === message.nonce && !isSameFounder(each, message));
   const members = cluster.members.filter((_, rank) => rank !== oldRank);
   const plan = registerMember({ ...cluster, members }, toRegisterRequest(message, from), moment);
+  // A founder that has registered at the same time as the others has not called them yet. It does so and tries again.
+  if (isSealed(plan.cluster) && !reachesMajority(message.reached ?? cluster.size, cluster.size))
+    return { state: cluster };
   const registrations = cluster.signed.registrations
     .filter((_, rank) => rank !== oldRank)
     .toSpliced(plan.rank, 1, envelope);

@@ -39,6 +39,8 @@ export class EtcdMember implements MemberProcess {
    * member at that moment, even if the attempt is already over.
    */
   killDueAtMs: number | undefined;
+  /** The peers to which its agent relays its messages. */
+  readonly relayedPeers = new Set<EtcdMember>();
   readonly #agent: Process;
   readonly #onExit: (exit: MemberExit) => void;
   readonly #received: Record<string, number> = {};
@@ -307,12 +309,18 @@ export class EtcdMember implements MemberProcess {
     const peers: EtcdMember[] = [];
     for (const { member } of this.host.world.hosts) {
       if (member?.data.cluster !== this.data.cluster || member.id === this.id || !member.isActive) continue;
-      if (this.#dials(member) || member.#dials(this)) peers.push(member);
+      const isRelayed = this.#relaysTo(member) && member.#relaysTo(this);
+      if (isRelayed || this.dials(member) || member.dials(this)) peers.push(member);
     }
     return peers;
   }
 
-  #dials({ id, host }: EtcdMember): boolean {
+  /** A relay only carries messages in one direction. */
+  #relaysTo(peer: EtcdMember): boolean {
+    return this.relayedPeers.has(peer) && this.host.world.network.hasRoute(this.host, peer.host, "member");
+  }
+
+  dials({ id, host }: EtcdMember): boolean {
     const { members } = this.isNew && !this.isReady ? this.data.cluster.committed : this.data.applied;
     const listed = members.find((each) => each.id === id);
     return listed?.peerUrls[0] === host.url && host.world.network.hasRoute(this.host, host, "member");

@@ -1,0 +1,75 @@
+/**
+ * Carries Raft messages from this machine's member to a peer that is not where the member's own list has it
+ * (docs/internals/replacement.md, "Swapped addresses"). It reads them from the stream that the peer would open, and posts
+ * them unchanged. Raft tolerates messages that are late, lost or out of order, so a relay can end at any moment.
+ */
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
+import { MessageFrameReader } from "#node/peer/streams/message-stream.ts";
+import { decodeBounded, isLinkHeartbeat } from "#node/peer/streams/stream-codec.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import { ConnectionPool, finishRequest, limitSilence, startRequest } from "#wire/client/http-request.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import type { ClusterAccess } from "./cluster-access.ts";
+
+/** etcd's `rafthttp.ConnReadTimeout`. An idle stream carries three heartbeats in this time. */
+const TIMEOUT_MS = 5000;
+/** A larger message ends the relay. Snapshots do not travel on a stream. */
+const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Both members have the peer URLs at which they really are. */
+export interface RelayRoute {
+  readonly clusterId: bigint;
+  readonly from: Pick<Member, "id" | "peerUrls">;
+  readonly to: Pick<Member, "id" | "peerUrls">;
+}
+
+/**
+ * Relays until the member closes the stream, which it does as soon as the peer opens its own.
+ * @throws any network error, which is also how a stream may end.
+ */
+export async function relayMessages(
+  { clusterId, from, to }: RelayRoute,
+  access: ClusterAccess,
+  signal: AbortSignal,
+): Promise<void> {
+  const source = from.peerUrls.find(access.allowsPeer);
+  const destination = to.peerUrls.find(access.allowsPeer);
+  if (source === undefined || destination === undefined) return;
+  const tls = access.peerTls.options;
+  const headers = {
+    "X-Server-Version": ETCD_VERSION,
+    "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
+    "X-Etcd-Cluster-Id": formatId(clusterId),
+  };
+  const request = startRequest({
+    target: must(parseDialTarget(source), () => `the member's own peer URL ${source} is invalid`),
+    method: "GET",
+    path: `/raft/stream/message/${formatId(to.id)}`,
+    headers: { ...headers, "X-Raft-To": formatId(from.id) },
+    tls,
+    signal,
+  });
+  limitSilence(request, TIMEOUT_MS, TIMEOUT_MS);
+  const pool = new ConnectionPool();
+  const options = { tls, pool, timeoutMs: TIMEOUT_MS, signal };
+  const frames = new MessageFrameReader(MESSAGE_BYTES_MAX);
+  try {
+    const stream = await finishRequest(request);
+    if (stream.statusCode !== 200) return;
+    for await (const chunk of stream as AsyncIterable<Uint8Array>) {
+      frames.queue.push(chunk);
+      for (let body = frames.next(); body !== undefined; body = frames.next()) {
+        if (isLinkHeartbeat(decodeBounded(body))) continue;
+        const post = { method: "POST", path: "/raft", headers, body } as const;
+        const { status } = await requestMember(destination, post, options);
+        if (status !== 204) return;
+      }
+    }
+  } finally {
+    request.destroy();
+    pool.close();
+  }
+}
