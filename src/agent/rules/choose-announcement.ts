@@ -1,4 +1,5 @@
 /** Decides what a machine says about itself at the discovery service. Pure. */
+import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import { hasMoved } from "./decide-restart.ts";
@@ -35,7 +36,7 @@ export function chooseAnnouncement(
     return {
       // Without data or a vote, the member is no loss to the cluster.
       kind: data === undefined || status.isUnpromoted ? "waiting" : "no-quorum",
-      reason: `its member has failed: ${toPublicError(failure.problem)}`,
+      reason: FAILURE_PREFIX + toPublicError(failure.problem),
     };
   if (data?.state === "damaged" && member === undefined)
     return { kind: "waiting", reason: "its data is damaged" };

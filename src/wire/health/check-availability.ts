@@ -201,7 +201,7 @@ function addEffect(effect: string, cause: Finding): Finding {
 }
 
 function addFounding(causes: readonly Finding[], situation: Situation): readonly Finding[] {
-  const { size = 0, members, voters, newcomers = [] } = situation;
+  const { size = 0, members, voters, newcomers = [], absentees = [] } = situation;
   const effect = "the cluster has not formed yet";
   const [cause, ...others] = causes;
   if (cause !== undefined) {
@@ -209,12 +209,18 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
     const outlook = voters.length > 0 && !isMajorityIntact(voters) ? `; ${adviseRecovery(situation)}` : "";
     return [{ ...addEffect(effect, cause), advice: cause.advice + outlook }, ...others];
   }
-  const missing = size - members.length - newcomers.length;
+  // A founder with a wrong address runs although it does not answer, and only its announcement says why it waits.
+  const missing = size - members.length - newcomers.length - absentees.length;
+  const reasons = [
+    ...newcomers.flatMap(({ name, waitingFor }) => (waitingFor ? `${name} is waiting: ${waitingFor}` : [])),
+    ...absentees.map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`),
+  ];
+  const problem = [effect, ...(missing > 0 && absentees.length === 0 ? [] : reasons)].join("; ");
   const advice =
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}`
       : `if this lasts, ${CHECK_PEERS}, and read their logs`;
-  return [createFinding("not_formed", effect, advice)];
+  return [createFinding("not_formed", problem, advice)];
 }
 
 /**

@@ -282,8 +282,8 @@ describe("the status of a cluster without a leader", () => {
   it.for([
     { what: "a stopped member", machines: [alone, answer(2, WAITING)] },
     {
-      what: "a member at a new address",
-      machines: [alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })],
+      what: "members that are all at new addresses",
+      machines: [1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: [`http://10.0.9.${n}:2380`] })),
     },
     { what: "an empty machine", machines: [alone, answer(2, { ...SPARE, activity: { type: "starting" } })] },
     { what: "a foreign machine with an expired certificate", machines: [alone, answer(4, expired)] },
@@ -321,6 +321,8 @@ describe("the status of a cluster without a leader", () => {
         "down",
         "no_quorum",
       ],
+      [evaluate([alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })]), "down", "no_quorum"],
+      [evaluate([1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: listMember(3 - n).peerUrls }))), "down", "no_quorum"],
       [evaluate([answer(1, early), answer(2, early)]), "degraded", "quorum_unknown"],
       [evaluate([answer(1, expired)], { agent: EXPIRED }), "degraded", "quorum_unknown"],
     ] as const) {
@@ -352,6 +354,13 @@ describe("the status of a cluster without a leader", () => {
   it("counts the machines that a new cluster still needs", () => {
     expect(readFirst(evaluate([answer(1, SPARE)]))).toMatch(/^not_formed.* 2 more machines/);
     expect(readFirst(evaluate([answer(1, SPARE)], { size: 1 }))).toMatch(/^not_formed.*logs/);
+  });
+
+  it("does not ask for more machines while a founder that it cannot reach is waiting", () => {
+    const announcements = [{ name: "m2", reason: "m2 cannot reach m1" }];
+    expect(readFirst(evaluate([answer(1, SPARE)], { size: 2, announcements }))).toMatch(
+      /^not_formed.*last said: m2 cannot reach m1.*logs/,
+    );
   });
 });
 

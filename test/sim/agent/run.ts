@@ -28,6 +28,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
   const isSickly = seed % 20 === 3;
   const enabled = isSickly ? [...SICKNESS, ...ACCIDENTS.filter((each) => drawn.includes(each))] : drawn;
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
+  else if (disturbsFounding) enabled.push("privateAddresses");
   const { stackTraceLimit } = Error;
   let failure: SimFailure | undefined;
   let restTicks = 0;

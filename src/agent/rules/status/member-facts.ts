@@ -130,7 +130,7 @@ function describeAnswer(
     // etcd stays at its start until it has found a leader.
     claim: role === "starting" ? "no-leader" : role === "unknown" ? undefined : role,
     isHidden,
-    cause: damage ?? (isHidden ? explainFault(fault) : checkAddress(machine, listed, view)),
+    cause: damage ?? (isHidden ? explainFault(fault) : checkAddress(machine, view)),
     isDefragmenting,
     version: member?.version,
     database: member && {
@@ -145,13 +145,14 @@ function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Part
   return { code: "health_unknown", predicate: `cannot be asked by the agent: ${problem}`, advice };
 }
 
-/** With a quorum, a member announces a new address by itself. Without one, the others keep calling the old address. */
-function checkAddress(
-  machine: AnsweringMachine,
-  listed: ReportedMember,
-  view: ClusterStatusView,
-): Cause | undefined {
-  if (view.serving !== undefined || sharesUrl(machine, listed)) return undefined;
+/**
+ * With a quorum, a member announces a new address by itself. Without one, it is only found if it has another member's
+ * address, or if it can dial a member that has not moved.
+ */
+function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
+  if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member))) return undefined;
+  const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
+  if (running.some((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] }))) return undefined;
   return {
     code: "member_moved",
     predicate: "has a new address, which the other members do not know",
