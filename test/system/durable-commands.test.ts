@@ -6,8 +6,8 @@ import { expect, test } from "vitest";
 import { QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { startMember, waitUntilHealthy } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 
 /** Returns the hash of each file below a folder. */
 function hashFiles(folder: string): Record<string, string> {

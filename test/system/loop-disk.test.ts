@@ -3,7 +3,7 @@ import { closeSync, existsSync, fsyncSync, openSync, readFileSync, writeFileSync
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
+import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 
 test("a power cut keeps what was synced, and loses the rest", async (context) => {
   const [lab] = openLab(context, loopDisks);

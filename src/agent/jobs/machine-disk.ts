@@ -15,7 +15,14 @@ import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
-import { EnvironmentError, getErrorMessage, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import {
+  EnvironmentError,
+  getErrorMessage,
+  hasCode,
+  isExpectedError,
+  RefusedError,
+  toProblem,
+} from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";

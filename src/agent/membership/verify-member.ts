@@ -50,7 +50,12 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
     peerUrls.some((url) => isSameMemberList(views.get(url), current)),
   );
   const failures: AccessFailure[] = [];
-  for (const { id: memberId, clientUrls, peerUrls } of await listCandidates(agreeing, current, views, search)) {
+  for (const { id: memberId, clientUrls, peerUrls } of await listCandidates(
+    agreeing,
+    current,
+    views,
+    search,
+  )) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
         failures.push({

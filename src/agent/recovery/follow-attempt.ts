@@ -143,7 +143,8 @@ async function explainAbsence(
 ): Promise<{ name: string; address: string; reason: string; bytes: number }> {
   try {
     const { activity, failure, member } = await network.connect(address, signal).status();
-    const reason = activity.reason ?? failure?.problem ?? member?.fault?.problem ?? "its member has not caught up";
+    const reason =
+      activity.reason ?? failure?.problem ?? member?.fault?.problem ?? "its member has not caught up";
     return { name, address, reason, bytes: member?.snapshotBytes ?? 0 };
   } catch (error) {
     if (!isExpectedError(error)) throw error;

@@ -1,7 +1,8 @@
 /** Decides what a machine says about itself at the discovery service. Pure. */
-import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
+
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
+import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
 import { hasMoved } from "./decide-restart.ts";
 import { isReplaced } from "./lineage.ts";
 import { hasLeader, type MachineStatus } from "./machine-status.ts";

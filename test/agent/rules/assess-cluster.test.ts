@@ -321,8 +321,16 @@ describe("the status of a cluster without a leader", () => {
         "down",
         "no_quorum",
       ],
-      [evaluate([alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })]), "down", "no_quorum"],
-      [evaluate([1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: listMember(3 - n).peerUrls }))), "down", "no_quorum"],
+      [
+        evaluate([alone, answer(2, { ...LEADERLESS, peerUrls: ["http://10.0.9.2:2380"] })]),
+        "down",
+        "no_quorum",
+      ],
+      [
+        evaluate([1, 2].map((n) => answer(n, { ...LEADERLESS, peerUrls: listMember(3 - n).peerUrls }))),
+        "down",
+        "no_quorum",
+      ],
       [evaluate([answer(1, early), answer(2, early)]), "degraded", "quorum_unknown"],
       [evaluate([answer(1, expired)], { agent: EXPIRED }), "degraded", "quorum_unknown"],
     ] as const) {

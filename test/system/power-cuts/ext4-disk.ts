@@ -9,7 +9,7 @@ import type { TestContext } from "vitest";
 import type { Storage } from "#test/support/crash-at-every-step.ts";
 import { watchOperations } from "#test/support/folder-storage.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
+import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 import type { Loss, PowerCutDisk } from "#test/support/power-cuts/expect-durable.ts";
 
 /** These options take away the favours with which ext4 hides a missing sync. */

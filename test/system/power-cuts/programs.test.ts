@@ -10,8 +10,8 @@ import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/bin
 import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { LOSSES, type Loss } from "#test/support/power-cuts/expect-durable.ts";
 import { commitJournal, UNFORGIVING } from "./ext4-disk.ts";

@@ -9,7 +9,7 @@ import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { etcd34, etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LoopDisk, loopDisks } from "#test/support/lab/loop-disk.ts";
+import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 
 const RESTORE = ["restore", "--time=latest", "--yes"] as const;
 

@@ -150,9 +150,11 @@ function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Part
  * address, or if it can dial a member that has not moved.
  */
 function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
-  if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member))) return undefined;
+  if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member)))
+    return undefined;
   const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
-  if (running.some((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] }))) return undefined;
+  if (running.some((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] })))
+    return undefined;
   return {
     code: "member_moved",
     predicate: "has a new address, which the other members do not know",

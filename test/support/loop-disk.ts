@@ -6,8 +6,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, realpathSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Found, findProgram } from "./binaries.ts";
-import type { Lab } from "./lab.ts";
+import { type Found, findProgram } from "./lab/binaries.ts";
+import type { Lab } from "./lab/lab.ts";
 
 /** Runs until its input closes, so that even a test process that is killed leaves no frozen or mounted disk behind. */
 const CLEAN_UP = `cat
