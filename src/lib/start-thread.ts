@@ -46,7 +46,7 @@ export function withCompileCache(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 function identifyOwnFile(): string | undefined {
   try {
-    const { ino, size, mtimeMs } = statSync(import.meta.filename);
+    const { ino, size, mtimeMs } = statSync(new URL(import.meta.url));
     return `${ino} ${size} ${mtimeMs}`;
   } catch {
     return undefined;

@@ -1,6 +1,6 @@
 /**
  * Decides when a member checks its cluster's health, and which changes are worth a report. Pure.
- * docs/internals/replacement.md, "Health", explains the rules.
+ * docs/internals/health.md, "Reports", explains the rules.
  */
 
 import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";

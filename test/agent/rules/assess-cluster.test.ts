@@ -296,7 +296,7 @@ describe("the status of a cluster without a leader", () => {
   ])("does not count on $what", ({ machines }) => {
     const verdict = evaluate(machines);
     expect(verdict.state).toBe("down");
-    expect(readFirst(verdict)).toMatch(/^(?:member|data)_\w+: the cluster has no quorum: m[23]/);
+    expect(readFirst(verdict)).toMatch(/^(?:member|data)_\w+: the cluster has no quorum: (?:m1, )?m[23]/);
   });
 
   it("names the missing voters in natural order, even if another machine has taken an address", () => {

@@ -156,7 +156,7 @@ test("the sums and the health are the same after a restart, and expiry empties t
   await expect.poll(() => usage.isCounting).toBe(false);
   expect([...usage.sums.networks.keys()].toSorted()).toEqual(["2001:db8::/48", "key ops"]);
   expect(usage.sums).toEqual(first.usage.sums);
-  expect(second.health).toEqual({ healthy: 1, degraded: 1, silent: 0 });
+  expect(second.health).toEqual({ healthy: 1, degraded: 1, down: 0, silent: 0 });
   clock.now += 400 * HOUR_MS;
   await expect.poll(() => usage.sums.networks.size).toBe(0);
   expect(second.health).toEqual({ healthy: 0, degraded: 0, silent: 0 });

@@ -1,6 +1,7 @@
 /** Backups that stop, backups on request, retention during a restore, and a rehearsal with production's secret. */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
+import { judgeReport } from "#wire/signed/reported-health.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
 import { Operator } from "./operator.ts";
@@ -19,7 +20,8 @@ async function watchVerdicts({ world, operator, wait }: Script): Promise<readonl
   for (let count = 0; count < 4; count++) {
     await wait(7);
     const { findings } = await operator.status();
-    const reported = must(world.service.verdict, () => "there is no report").findings;
+    const report = must(world.service.report, () => "there is no report");
+    const reported = judgeReport({ report, reportedAt: world.date, announcements: [] }, world.date).findings;
     const errors = findings.filter(({ severity }) => severity === "error");
     const codes = errors.map(({ code, machines }) => `${machines.join(", ") || "all"} ${code}`);
     seen.add([...codes, ...reported.map(({ problem }) => problem)].join("; ") || "healthy");

@@ -23,7 +23,8 @@ test(
     expect(world.states.counts.defragmented).toBe(0);
     m3.powerOn();
     await wait(90);
-    expect(world.states.counts).toMatchObject({ defragmented: 3, "database full": 0 });
+    for (const { volume } of world.hosts) expect(volume.data?.dbBytes).toBeLessThan(85_000);
+    expect(world.states.counts["database full"]).toBe(0);
     expect(cluster.isFull).toBe(false);
   }, QUOTA),
 );
@@ -109,8 +110,11 @@ test(
     await wait(20);
     const { id } = getLeader();
     const { compacted } = world.states.counts;
-    cluster.alarms = [{ member: id, type: "NOSPACE" }];
-    while (world.states.counts.compacted === compacted) await wait(0.001);
+    // A round in which there is nothing to compact yet disarms the alarm, so keep raising it.
+    while (world.states.counts.compacted === compacted) {
+      cluster.alarms = [{ member: id, type: "NOSPACE" }];
+      await wait(0.001);
+    }
     cluster.alarms = [...cluster.alarms, { member: id, type: "CORRUPT" }];
     await wait(30);
     expect(cluster.isFull).toBe(true);

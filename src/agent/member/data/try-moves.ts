@@ -37,7 +37,10 @@ export async function tryMoves(location: DataLocation): Promise<void> {
 
 /** Moves an empty folder along the way that staged data takes. */
 async function tryStaging(from: string, to: string): Promise<void> {
-  await mkdir(from, { recursive: true, mode: 0o700 });
+  // The data directory exists already. `makeDirectory` would block the agent on a disk that hangs.
+  await mkdir(from, { mode: 0o700 }).catch((error: unknown) => {
+    if (getErrorCode(error) !== "EEXIST") throw error;
+  });
   const probe = await mkdtemp(join(from, PROBE));
   const moved = join(to, basename(probe));
   try {

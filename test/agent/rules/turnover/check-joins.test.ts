@@ -38,7 +38,7 @@ it("a plan asks to protect the chosen machine, and not to weaken the one that co
 });
 
 it.for<[string, Settings, Settings]>([
-  ["the next release", useEtcd("3.5.16"), useEtcd("3.6.4")],
+  ["the next release", useEtcd("3.5.26"), useEtcd("3.6.4")],
   ["any newer release, beside a node", NODE, useEtcd("3.7.1")],
   ["a node, beside a newer release", useEtcd("3.7.1"), NODE],
   ["an unknown release", useEtcd("3.5.16"), {}],
