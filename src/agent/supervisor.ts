@@ -24,7 +24,6 @@ import type {
   InspectionQuery,
 } from "./ports/agent-api.ts";
 import type { Machine } from "./ports/machine.ts";
-import type { MemberExit } from "./ports/member-program.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
 import { Greeter } from "./recovery/greeter.ts";
 import { Rehearsal } from "./recovery/rehearsal.ts";
@@ -38,7 +37,7 @@ import {
 import type { Attempt } from "./rules/attempt.ts";
 import { holdBackup } from "./rules/backups/held-backups.ts";
 import { isMovedLearner, type RestartDecision, START } from "./rules/decide-restart.ts";
-import type { ListedBackup, MachineStatus } from "./rules/machine-status.ts";
+import type { ListedBackup, MachineStatus, MemberExit } from "./rules/machine-status.ts";
 import {
   chooseNextStep,
   isSameStep,

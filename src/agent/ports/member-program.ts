@@ -1,6 +1,6 @@
 /** The program that the agent runs as its child: etcd, or `quorate node`. */
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { MemberStatus } from "../rules/machine-status.ts";
+import type { MemberExit, MemberStatus } from "../rules/machine-status.ts";
 import type { ProgramVersion } from "../rules/turnover/check-version.ts";
 
 export interface MemberProgram {
@@ -44,11 +44,4 @@ export interface MemberProcess {
   shutDown(): Promise<MemberExit>;
   /** Stops the member within about a second. @throws EnvironmentError if some process still uses the data. */
   kill(): Promise<void>;
-}
-
-export interface MemberExit {
-  /** 0 after a clean shutdown, and 128 plus the number of any other signal. */
-  readonly code: number;
-  /** One line that says why the member has exited, in its own words if it has logged a reason. */
-  readonly error: string;
 }

@@ -89,6 +89,13 @@ export interface MachineActivity {
   readonly leftMs?: number | undefined;
 }
 
+export interface MemberExit {
+  /** 0 after a clean shutdown, and 128 plus the number of any other signal. */
+  readonly code: number;
+  /** One line that says why the member has exited, in its own words if it has logged a reason. */
+  readonly error: string;
+}
+
 /** The failed starts since the member last served. It stays set during the next start, until the member serves. */
 export interface MemberFailure extends Problem {
   /** Undefined if the agent has not started the member, for example because of its version. */

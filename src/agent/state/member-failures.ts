@@ -1,8 +1,7 @@
 /** Counts a member's failed starts, explains the last one, and chooses the pause before the next. Pure. */
 import type { Problem } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import type { MemberExit } from "../ports/member-program.ts";
-import type { MemberFailure } from "../rules/machine-status.ts";
+import type { MemberExit, MemberFailure } from "../rules/machine-status.ts";
 import { PATCH_FIRST } from "../rules/turnover/check-version.ts";
 
 /** The first restart comes at once. The limit is low, because a repaired cluster stays down for the rest of the pause. */

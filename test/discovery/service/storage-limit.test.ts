@@ -159,7 +159,7 @@ test("the sums and the health are the same after a restart, and expiry empties t
   expect(second.health).toEqual({ healthy: 1, degraded: 1, down: 0, silent: 0 });
   clock.now += 400 * HOUR_MS;
   await expect.poll(() => usage.sums.networks.size).toBe(0);
-  expect(second.health).toEqual({ healthy: 0, degraded: 0, silent: 0 });
+  expect(second.health).toEqual({ healthy: 0, degraded: 0, down: 0, silent: 0 });
 });
 
 test("a front end says that it is still counting, and meanwhile limits new tokens", async () => {

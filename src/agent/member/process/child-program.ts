@@ -1,12 +1,8 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
 
 import type { ChildProcess } from "node:child_process";
-import type {
-  MemberExit,
-  MemberProcess,
-  MemberProgram,
-  MemberStartOptions,
-} from "#agent/ports/member-program.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
+import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";

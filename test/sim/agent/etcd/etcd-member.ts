@@ -1,7 +1,7 @@
 /** A running etcd. Elections and rounds of replication are atomic, but follow Raft's rules and each member's own list. */
-import type { MemberExit, MemberProcess } from "#agent/ports/member-program.ts";
+import type { MemberProcess } from "#agent/ports/member-program.ts";
 import { comparePositions } from "#agent/rules/log-position.ts";
-import type { MemberStatus } from "#agent/rules/machine-status.ts";
+import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";
 import { checkServing } from "../checkers/one-cluster-serves.ts";
