@@ -143,8 +143,14 @@ function explainFailure(machine: MachineFacts, { commands, hasQuorum, voters }: 
     code: "member_failed",
     predicate: `has failed: ${problem}`,
     advice: advice + otherwise,
-    key: problem.replaceAll(name, "").replaceAll(PARTICULARS, ""),
+    key: removeName(problem, name).replaceAll(PARTICULARS, ""),
   };
+}
+
+/** Removes a machine's name from a text, unless it is part of a longer word, as a name such as `a` often is. */
+function removeName(text: string, name: string): string {
+  const pattern = name.replaceAll(/\W/g, "\\$&");
+  return text.replaceAll(new RegExp(`(?<![a-zA-Z\\d])${pattern}(?![a-zA-Z\\d])`, "g"), "");
 }
 
 function explainSilence(member: JudgedMember, { hasQuorum, commands, newcomers = [] }: Situation): Cause {
