@@ -20,6 +20,7 @@ export interface DefaultMachine {
 
 export interface MachineOptions extends StartOptions {
   readonly kind?: EtcdBinaries;
+  readonly dataDir?: string;
   /** For `quorate join`. */
   readonly flags?: readonly string[];
   readonly etcdFlags?: readonly string[];
@@ -61,7 +62,7 @@ export class DefaultCluster {
     const { kind = this.#etcd, flags = [], etcdFlags = [] } = options;
     if (!this.#names.includes(name)) this.#names.push(name);
     const address = `${this.#network}.${this.#names.indexOf(name) + 1}`;
-    const dataDir = join(this.#lab.dir, `${name}-${address}`);
+    const dataDir = options.dataDir ?? join(this.#lab.dir, `${name}-${address}`);
     const own = [`--name=${name}`, `--address=${address}`, `--data-dir=${dataDir}`, ...flags];
     const args = ["join", ...own, "--", ...toMemberCommand(kind), ...etcdFlags];
     const env = { QUORATE_JOIN_URL: this.joinUrl, ...options.env };

@@ -13,7 +13,12 @@ export interface ClusterStatus {
   readonly state: string;
   readonly clusterId?: string;
   readonly machines: readonly { readonly name: string; readonly role: string; readonly health: string }[];
-  readonly findings: readonly { readonly code: string; readonly problem: string; readonly advice: string }[];
+  readonly findings: readonly {
+    readonly code: string;
+    readonly severity: string;
+    readonly problem: string;
+    readonly advice: string;
+  }[];
 }
 
 const EXIT_CODES: Readonly<Record<string, number>> = {

@@ -1,5 +1,6 @@
 /**
- * Writes new keys through every member that DNS lists, and prints `KEY TIME REVISION` for each acknowledged write.
+ * Writes new keys through every member that DNS lists, or through a list of URLs, and prints `KEY TIME REVISION` for
+ * each acknowledged write.
  * Each member has its own loop, so a gap in the output is the cluster's, and not that of a client's failover.
  * With a value size, the same transaction overwrites one of a few other keys, and the line ends with `KEY BYTES`.
  * SIGUSR2 begins a burst, and ends it again. The credentials are in etcdctl's variables.
@@ -29,7 +30,7 @@ interface GatewayResponse {
 const [records = "", pauseMs, valueBytes] = process.argv.slice(2);
 const password = process.env["ETCDCTL_USER"]?.split(":")[1];
 const tls = { ca: readNamedFile("CACERT"), cert: readNamedFile("CERT"), key: readNamedFile("KEY") };
-const scheme = records.includes("-ssl.") ? "https" : "http";
+const scheme = records.includes("-ssl.") || records.startsWith("https:") ? "https" : "http";
 const normal = { pauseMs: Number(pauseMs), bytes: Number(valueBytes) };
 const burst = normal.bytes === 0 ? { pauseMs: 0, bytes: 0 } : LARGE_BURST;
 const writing = new Set<string>();
@@ -95,8 +96,13 @@ async function writeThrough(url: string): Promise<void> {
   writing.delete(url);
 }
 
-for (; ; await pause(LOOKUP_MS)) {
+async function listMembers(): Promise<readonly string[] | undefined> {
+  if (records.includes("://")) return records.split(",");
   const found = await resolveSrv(records).catch(() => undefined);
-  listed = found?.map(({ name, port }) => `${scheme}://${name}:${port}`) ?? listed;
+  return found?.map(({ name, port }) => `${scheme}://${name}:${port}`);
+}
+
+for (; ; await pause(LOOKUP_MS)) {
+  listed = (await listMembers()) ?? listed;
   for (const url of listed) if (!writing.has(url)) void writeThrough(url);
 }
