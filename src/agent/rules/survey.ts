@@ -17,7 +17,7 @@ export interface Survey {
   readonly listening: ReadonlySet<bigint>;
   /** The traffic counters, by the ID of the member that reported them. */
   readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
-  /** What the members' agents have said, by member ID. */
+  /** The answers of the members' agents, by member ID. */
   readonly agents?: ReadonlyMap<bigint, Pick<MachineStatus, "member" | "failure">> | undefined;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;

@@ -1,4 +1,4 @@
-/** What is known about a cluster, whoever has collected it. An optional fact is absent if the source lacks it. Pure. */
+/** The facts about a cluster, whoever has collected them. An optional fact is absent if the source lacks it. Pure. */
 import type { Problem } from "#lib/errors.ts";
 import type { Cause, Finding } from "./finding.ts";
 import type { MemberEvidence } from "./member-health.ts";
@@ -27,7 +27,7 @@ export interface MachineFacts {
   readonly name: string;
   /** The last error of a member that has exited or may not start. */
   readonly failure?: Problem | undefined;
-  /** What the machine says that it is waiting for. */
+  /** The reason that the machine gives for waiting. */
   readonly waitingFor?: string | undefined;
   /** Set while it counts down to the replacement of the member that `waitingFor` names. */
   readonly replacesInMs?: number | undefined;
@@ -42,7 +42,7 @@ export interface MemberFacts extends MachineFacts, Omit<MemberEvidence, "isCorru
   readonly isLearner: boolean;
   /** Set for a member that was added and has never started: the peer URLs with which it was added. */
   readonly addedAt?: string | undefined;
-  /** What the member itself says. A member whose disk hangs keeps saying what was last true. */
+  /** The member's own claim. A member whose disk hangs keeps saying what was last true. */
   readonly claim?: "leader" | "follower" | "no-leader" | undefined;
   /** Whether it may be serving, but cannot be asked. */
   readonly isHidden?: boolean | undefined;

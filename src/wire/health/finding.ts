@@ -73,7 +73,7 @@ export interface Finding {
   readonly advice: string;
 }
 
-/** What is wrong with one machine. It does not name the machine, so that others can turn out to have the same cause. */
+/** One machine's problem. It does not name the machine, so that others can turn out to have the same cause. */
 export interface Cause {
   readonly code: HealthCode;
   /** Follows the machine's name. It begins with "is", "has", "does" or "cannot", for which the plural is known. */

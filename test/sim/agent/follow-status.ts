@@ -4,7 +4,7 @@ import type { HealthCode } from "#wire/health/finding.ts";
 import type { Condition } from "./host.ts";
 import type { World } from "./world.ts";
 
-/** What the operator finds and repairs on a machine by following the advice of each code. */
+/** The faults that the operator repairs on a machine by following the advice of each code. */
 const REPAIRS: Partial<Record<HealthCode, readonly Condition[]>> = {
   member_failed: ["crashLoop"],
   spare_failed: ["crashLoop"],

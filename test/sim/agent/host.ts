@@ -85,7 +85,7 @@ export class Host implements Computer {
   member: EtcdMember | undefined;
   /** The error with which the agent last exited. */
   rejection: ErrorCode | undefined;
-  /** What the agent has last advised in its log or at its exit, until an operator has followed that advice. */
+  /** The last advice of the agent, in its log or at its exit, until an operator has followed that advice. */
   advice = "";
   /** The cluster that has added this machine, until its new member has data. */
   admittedTo: Cluster | undefined;

@@ -120,7 +120,7 @@ function replaceSyncs(handles: FileHandle, begin: (descriptor: number) => () => 
   };
 }
 
-/** What is durable of the files in a folder. At first, everything is. */
+/** The durable state of the files in a folder. At first, everything is. */
 class SyncedFiles {
   readonly #folder: string;
   readonly #inodes = new Map<bigint, Inode>();

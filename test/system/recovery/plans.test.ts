@@ -1,4 +1,4 @@
-/** What a plan tries beforehand, on real disks and with real releases of etcd. */
+/** Tests the trials of a plan, on real disks and with real releases of etcd. */
 import { mkdirSync, readdirSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -16,7 +16,7 @@ const DISK_BYTES_PER_MS_MIN = 256;
 const CPU_FIELD = 11;
 const CPU_TICK_MS = 10;
 
-/** What a member's processes have used since they started. Both are 0 if the system does not report them. */
+/** The CPU time and disk I/O of a member's processes so far. Both are 0 if the system does not report them. */
 export interface ProcessWork {
   readonly cpuMs: number;
   readonly diskBytes: number;

@@ -20,7 +20,7 @@ export interface ProgramVersion {
   readonly isNode?: boolean | undefined;
 }
 
-/** What a member's data says about the programs that can run on it. */
+/** The facts in a member's data that decide which programs can run on it. */
 export interface DataFormat {
   /** The last cluster version in the log, for example `3.5.0`. */
   readonly clusterVersion?: string | undefined;

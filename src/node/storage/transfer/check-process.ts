@@ -1,5 +1,5 @@
 /**
- * The process that checks an SQLite file from another member. A crafted file can keep SQLite busy for ever, and only a
+ * The process that checks an SQLite file from another member. A crafted file can keep SQLite busy forever, and only a
  * process can be ended inside a native call. So a thread does the work, while the main thread watches its cost and the
  * node. The node kills this process as soon as it has the verdict.
  */
