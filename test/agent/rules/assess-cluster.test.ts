@@ -299,6 +299,15 @@ describe("the status of a cluster without a leader", () => {
     expect(readFirst(verdict)).toMatch(/^(?:member|data)_\w+: the cluster has no quorum: (?:m1, )?m[23]/);
   });
 
+  it("does not wait for an election if members at new addresses lack a majority with the one that has stayed", () => {
+    const members = [1, 2, 3, 4, 5].map((n) => listMember(n));
+    const moved = [1, 2, 3, 4].map((n) =>
+      answer(n, { ...LEADERLESS, peerUrls: [`http://10.0.9.${n}:2380`] }, { members }),
+    );
+    const verdict = evaluate([...moved, answer(5, LEADERLESS, { members })]);
+    expect(readFirst(verdict)).toMatch(/^member_moved: .*m1, m2, m3, m4 have a new address.*quorate recover/);
+  });
+
   it("names the missing voters in natural order, even if another machine has taken an address", () => {
     const members = [10, 2, 1].map((n) => listMember(n));
     const verdict = evaluate([answer(1, LEADERLESS, { members }), answer(10, { ...SPARE, name: "other" })]);

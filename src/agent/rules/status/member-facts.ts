@@ -2,6 +2,7 @@
 import type { Problem } from "#lib/errors.ts";
 import type { ClusterFacts, MachineFacts, MemberFacts } from "#wire/health/facts.ts";
 import type { Cause } from "#wire/health/finding.ts";
+import { getQuorum } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { sharesUrl } from "../decide-join.ts";
@@ -147,14 +148,16 @@ function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Part
 
 /**
  * With a quorum, a member announces a new address by itself. Without one, it is only found if it has another member's
- * address, or if it can dial a member that has not moved.
+ * address, or by the members that have not moved, because it can dial them. Members that have moved cannot reach each
+ * other, so an election is only certain if each of them has a majority together with those that have not.
  */
 function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
   if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member)))
     return undefined;
   const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
-  if (running.some((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] })))
-    return undefined;
+  const unmoved = running.filter((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] }));
+  const voters = view.members.filter(({ isLearner }) => !isLearner);
+  if (unmoved.length + 1 >= getQuorum(voters.length)) return undefined;
   return {
     code: "member_moved",
     predicate: "has a new address, which the other members do not know",
