@@ -32,6 +32,9 @@ export async function checkVerdict(world: World, operator: Operator): Promise<Cl
   await world.time.sleep(UNNOTICED_MS);
   const verdict = await operator.status();
   cancel();
+  // The command may have seen a change that came after the last regular sample.
+  sample();
+  cancel();
 
   const { state, clusterId, rows } = verdict;
   const cluster = world.clusters.find(({ id }) => id === clusterId);
