@@ -74,11 +74,13 @@ export function isAtNewAddress(status: MachineStatus): boolean {
 }
 
 /**
- * Makes a member's error fit for the token's page, which is public. We did not write that text, so this removes whatever
- * could be a value: everything in quotes or after `=`, and each word that looks like a path, a key, a URL or a login.
+ * Makes a member's error fit for the token's page, which is public. We did not write that text, so this keeps only its
+ * first line, and removes whatever could be a value: everything in quotes or after `=`, and each word that looks like a
+ * path, a key, a URL or a login.
  */
 export function toPublicError(error: string): string {
-  return hideSecrets(error)
+  const [line = ""] = hideSecrets(error).split("\n");
+  return line
     .replaceAll(/"(?:[^"\\]|\\.)*"?|(?<!\w)'[^']*'?|\{.*/g, "…")
     .replaceAll(/=\S+/g, "=…")
     .replaceAll(/[^\s(]*[/\\@]\S*?(?=[:,;)]*(?:\s|$))/g, "…");

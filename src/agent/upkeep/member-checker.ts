@@ -1,12 +1,11 @@
 /** Checks each member for a report: through its agent, or else at its peer port. */
-import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { AskAgent, MemberNetwork } from "../ports/network.ts";
 import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
-import { hidePaths } from "../rules/choose-announcement.ts";
+import { toPublicError } from "../rules/choose-announcement.ts";
 import {
   hasLeader,
   isLearnerMachine,
@@ -106,8 +105,10 @@ export class MemberChecker {
       certificate: certificate && { from: certificate.from, until: certificate.until },
     };
     const evidence = status && toMemberEvidence(status);
-    if (status !== undefined && evidence?.hasFailed)
-      return { ...facts, result: "down", evidence, error: describeFailure(status) };
+    if (status !== undefined && evidence?.hasFailed) {
+      const error = status.failure && toReportedText(toPublicError(status.failure.problem));
+      return { ...facts, result: "down", evidence, error };
+    }
     if (status !== undefined && role !== undefined && (role !== "unknown" || serves === false))
       return { ...facts, result: toResult(status), evidence };
     const views = await this.#network.readViews(peerUrls);
@@ -121,17 +122,6 @@ function toResult(status: MachineStatus): MemberCheck["result"] {
   const { member } = status;
   if (isServing(member) || (isLearnerMachine(status) && hasLeader(member))) return "has-leader";
   return member?.role === "no-leader" ? "no-leader" : "not-serving";
-}
-
-/**
- * Returns a failed member's error for the report, which anybody with the token's URL can read. It leaves out secrets,
- * paths, the logins in URLs, and everything in double quotes, because that is how Go prints a flag's value or a key.
- */
-function describeFailure({ failure }: MachineStatus): string | undefined {
-  if (failure === undefined) return undefined;
-  const [line = ""] = hideSecrets(failure.problem).split("\n");
-  const unquoted = line.replaceAll(/"(?:\\.|[^"\\])*"?/g, '"…"');
-  return toReportedText(hidePaths(unquoted.replaceAll(/(?<=:\/\/)\S*@/g, "")));
 }
 
 function isWorse({ result }: MemberCheck, last: MemberCheck | undefined): boolean {

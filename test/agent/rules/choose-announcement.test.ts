@@ -83,6 +83,7 @@ it.for([
     'invalid value "hunter\\"2" for flag -auth-token: parse error',
     "invalid value … for flag -auth-token: parse error",
   ],
+  ["panic: oops\ngoroutine 1 hunter2", "panic: oops"],
   ['panic: cannot apply key:"a b', "panic: cannot apply key:…"],
   ["panic: bad request {Key:password Value:hunter2}", "panic: bad request …"],
   ["unknown option sign-key=hunter2 in 'a b'", "unknown option sign-key=… in …"],
