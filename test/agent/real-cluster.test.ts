@@ -2,6 +2,7 @@
  * The calls behind the agent's interfaces, against real members in this process. The simulator tests the rules with
  * stand-ins for these calls, and test/interop/agent repeats the main ones with etcd.
  */
+import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -16,22 +17,31 @@ import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
+import { ChildMember } from "#agent/member/process/child-member.ts";
+import { ChildProgram } from "#agent/member/process/child-program.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
 import { readJoinCommand } from "#agent/member/read-join-command.ts";
 import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
 import { openMemberNetwork } from "#agent/membership/member-network.ts";
+import { updatePeerUrls } from "#agent/membership/update-peer-urls.ts";
 import type { OpenCluster } from "#agent/ports/network.ts";
+import { createMachine, createTokenReader } from "#agent/real-machine.ts";
 import { JOIN_LOCK_KEY } from "#agent/rules/join-record.ts";
+import { LocalMachine } from "#agent/state/local-machine.ts";
+import { withScope } from "#agent/support/with-scope.ts";
+import { checkHealing } from "#agent/upkeep/check-healing.ts";
 import { openMaintenance } from "#agent/upkeep/open-maintenance.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
@@ -39,6 +49,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { KEY } from "./jobs/stored-machine.ts";
 
 const TIMEOUT_MS = 30_000;
+const READ_AND_WRITE = 2;
 const RECORD = { step: "add", name: "b", peerUrls: ["http://127.0.0.1:1"], voters: 0 } as const;
 
 const reserveUrl = async (): Promise<string> => `http://127.0.0.1:${await getFreePort()}`;
@@ -60,7 +71,8 @@ async function startMachine(name: string, peerUrl: string, ...more: readonly str
   const node = await startMember(config, new NodeLog(config), signal);
   const discovery = formatJoinUrl("http://service", KEY);
   const etcd = new EtcdCommand({ argv: ["etcd", ...flags], environment: {} }, { discovery });
-  const { settings } = readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {});
+  const command = readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {});
+  const { settings } = command;
   const access = openClusterAccess(settings.member, settings.credentials);
   const connection = new MemberConnection(clientUrl, access);
   const call = <Q, R>(method: ClientMethod<Q, R>, request: Q): Promise<R> =>
@@ -72,6 +84,7 @@ async function startMachine(name: string, peerUrl: string, ...more: readonly str
   return {
     ...identity,
     peerUrl,
+    command,
     settings,
     signal,
     connection,
@@ -130,6 +143,13 @@ describe("a machine that joins", () => {
     expect(await a.network.isServing(member)).toBe(true);
     expect(await a.network.isServing({ ...member, id: 7n })).toBe(false);
     await expect(a.openCluster(7n).survey()).rejects.toThrow(formatId(a.clusterId));
+  });
+
+  test("sees from the outside that a member has no TLS, and concludes nothing from a closed port", async () => {
+    const member = must((await a.openCluster().survey()).members[0], () => "the cluster has no member");
+    const closed = { ...member, clientUrls: [await reserveUrl()] };
+    expect(await a.network.observeProtection(member)).toEqual({ peer: "plain", client: "plain" });
+    expect(await a.network.observeProtection(closed)).toEqual({ peer: "plain" });
   });
 
   test("holds the lock alone, and leaves a record that the next holder finds", async () => {
@@ -210,6 +230,33 @@ describe("an agent", () => {
     await expect(connect()).rejects.toMatchObject({ code: "cluster_unavailable" });
   });
 
+  test("finds that its member serves only if a read is answered", async () => {
+    const child = spawn("sleep", ["600"]);
+    onTestFinished(() => void child.kill());
+    const member = new ChildMember(child, a.settings, () => {});
+    await expect.poll(() => member.readStatus()).toMatchObject({ role: "leader", serves: true });
+    vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error("the read has timed out"));
+    await expect.poll(() => member.readStatus()).toMatchObject({ role: "leader", serves: false });
+  });
+
+  test("corrects its member's peer URLs in the cluster's list", async () => {
+    const { settings, clusterId, memberId, peerUrl } = a;
+    const { members } = await a.call(rpc.Cluster.MemberUpdate, {
+      id: memberId,
+      peerUrls: [await reserveUrl()],
+    });
+    const own = must(members[0], () => "the cluster has no member");
+    const { machine } = createMachine(settings, new ChildProgram(a.command, silentLogger), silentLogger);
+    const readUrls = async () =>
+      (await a.call(rpc.Cluster.MemberList, { linearizable: true })).members[0]?.peerUrls;
+    await withScope(a.signal, async (signal) => {
+      const local = new LocalMachine(machine, createTokenReader(settings, signal), signal);
+      // This only ends with its signal.
+      updatePeerUrls(settings, local, { id: clusterId, peerUrls: [] }, own, signal).catch(() => {});
+      await expect.poll(readUrls).toEqual([peerUrl]);
+    });
+  });
+
   test("frees space by compacting and defragmenting, even if the revision is already compacted", async () => {
     for (let count = 0; count < 10; count++) await a.put("large");
     const revision = await a.put("large");
@@ -266,4 +313,27 @@ describe("an agent", () => {
     await fetchBackup({ ...store, name, file });
     expect(scanDatabase(file).revision).toBe(later);
   });
+});
+
+test("an agent notices that its user could not replace a member", async () => {
+  const peerUrl = await reserveUrl();
+  const b = await startMachine("b", peerUrl, `--initial-cluster=b=${peerUrl}`, "--bcrypt-cost=4");
+  onTestFinished(() => b.stop());
+  const everything = { permType: READ_AND_WRITE, key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
+  for (const name of ["root", "app"]) {
+    await b.call(rpc.Auth.RoleAdd, { name });
+    await b.call(rpc.Auth.RoleGrantPermission, { name, perm: everything });
+    await b.call(rpc.Auth.UserAdd, rpc.newAuthUserAddRequest({ name, password: "secret" }));
+    await b.call(rpc.Auth.UserGrantRole, { user: name, role: name });
+  }
+  await b.call(rpc.Auth.AuthEnable, {});
+  const check = (user: string): Promise<void> => {
+    const flags = [`--user=${user}:secret`, "--insecure-transport"];
+    const { etcd } = b.command;
+    const { settings } = readJoinCommand(parseFlags(JOIN_FLAGS, flags, {}), etcd, {});
+    const location = { id: b.clusterId, peerUrls: [peerUrl] };
+    return checkHealing(settings, () => Promise.resolve(undefined), location, b.signal);
+  };
+  await check("root");
+  await expect(check("app")).rejects.toThrow("permission denied");
 });

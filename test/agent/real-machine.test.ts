@@ -14,7 +14,7 @@ import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { KEY, OLD_CLUSTER, storeMember } from "./jobs/stored-machine.ts";
+import { KEY, OLD_CLUSTER, RUNNING, storeMember } from "./jobs/stored-machine.ts";
 
 function openMachine(...argv: string[]): Machine {
   const launch = { argv, environment: { PATH: process.env["PATH"] } };
@@ -27,6 +27,16 @@ test("a machine finds its member's data with the log in --wal-dir", async () => 
   const { location } = await storeMember({ walDir: join(createTemporaryFolder(), "wal") });
   const { disk } = openMachine("etcd", `--data-dir=${location.dataDir}`, `--wal-dir=${location.walDir}`);
   expect(disk.readIdentity()?.clusterId).toBe(formatId(OLD_CLUSTER.id));
+});
+
+test("a trial start reveals the program's version, or its error", async () => {
+  const dataDir = createTemporaryFolder();
+  const script = join(dataDir, "member-program");
+  const { member } = openMachine(script, `--data-dir=${dataDir}`);
+  writeFileSync(script, "#!/bin/sh\necho etcd Version: 3.5.30\n", { mode: 0o755 });
+  expect(await member.tryStart(RUNNING)).toMatchObject({ own: "3.5.30" });
+  writeFileSync(script, "#!/bin/sh\necho flag provided but not defined: -soon\nexit 2\n");
+  await expect(member.tryStart(RUNNING)).rejects.toThrow("not defined: -soon");
 });
 
 test.for(["new", "existing"] as const)(

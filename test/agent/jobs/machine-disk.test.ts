@@ -2,12 +2,17 @@
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { backUpStopped } from "#agent/jobs/back-up-stopped.ts";
+import { fetchBackup } from "#agent/jobs/read-backups.ts";
+import { scanDatabase } from "#agent/member/data/scan-database.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { createWal, walExists } from "#etcd/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
+import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
 
 test("an agent's state is private, and outlasts the member's data", async () => {
   const { location } = await storeMember({});
@@ -108,4 +113,15 @@ test("a build only accepts a folder that the machine has moved aside", async () 
     RUNNING,
   );
   await expect(building).rejects.toThrow("has no folder");
+});
+
+test("a stopped member's backup has the writes that are only in its log", async () => {
+  const history = { applied: [{ put: buildPut("a") }], pending: [{ put: buildPut("b") }] };
+  const { location: data } = await storeMember(history);
+  const store = { location: createTemporaryFolder(), keys: deriveBackupKeys(KEY) };
+  const workFolder = createTemporaryFolder();
+  const name = await backUpStopped({ ...store, data, workFolder, generation: 1, revision: 2 });
+  const file = join(workFolder, "fetched.db");
+  await fetchBackup({ ...store, name, file });
+  expect(scanDatabase(file).revision).toBe(3);
 });
