@@ -270,9 +270,11 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
   const serves = isServing(member) && !isLearner;
   // An agent of version 0.4 does not follow the progress of a start.
   const isAdvancing = member?.isAdvancing ?? member?.role === "starting";
+  // The last failure only explains a member that is still starting. One that keeps running has another problem.
+  const isRestarting = failure !== undefined && !serves && (member === undefined || isAdvancing);
   return {
     answers: true,
-    hasFailed: activity.type === "failed" || (failure !== undefined && !serves),
+    hasFailed: activity.type === "failed" || isRestarting,
     serves,
     isAdvancing: isLearner || machine.isDefragmenting === true || isAdvancing,
     isCorrupt: alarms.some(({ type, member: id }) => type === "CORRUPT" && id === data?.memberId),

@@ -53,12 +53,14 @@ test.for(["crashLoop", "diskFull"] as const)(
 );
 
 test(
-  "a failure stays while the member runs again without serving",
-  scenario(async ({ m1, m2, m3, wait }) => {
+  "a failure stays while the member runs again without serving, but no longer explains that",
+  scenario(async ({ operator, m1, m2, m3, wait }) => {
     for (const host of [m2, m3]) host.powerOff();
     m1.member?.exit(137);
     await wait(20);
     expect(await readStatus(m1)).toMatchObject({ activity: { type: "running" }, failure: { exitCode: 137 } });
+    const { rows } = await operator.status();
+    expect(rows[0]).toMatchObject({ name: "m1", health: "no-quorum", error: undefined });
     for (const host of [m2, m3]) host.powerOn();
   }),
 );
