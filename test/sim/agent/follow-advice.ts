@@ -25,6 +25,11 @@ export function followAdvice(
 ): Command {
   if (decision === undefined) return { machines: command.machines ?? [] };
   if (decision.type === "unknown-size") return { ...command, size };
+  if (decision.type === "unfit") {
+    const [, name, minor] = /^on (\w+), install etcd (3\.\d)/.exec(decision.advice ?? "") ?? [];
+    for (const host of hosts.filter((each) => each.name === name))
+      Object.assign(host.powerOff(), { version: `${minor}.30` }).powerOn();
+  }
   if ("commands" in decision && decision.commands.length > 0)
     return { machines: command.machines ?? [], ...random.pick(decision.commands) };
   return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };

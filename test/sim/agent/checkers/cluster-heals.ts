@@ -20,7 +20,9 @@ export async function checkHealing(world: World): Promise<void> {
     if (!hasData(world) && time.now > world.settings.foundingWindowMs)
       return world.reach("end: no data left");
     world.note(`not healthy: ${findHealthProblem(world)}`);
-    const verdict = await checkVerdict(world, operator);
+    const first = await checkVerdict(world, operator);
+    // If no machine answers, the advice is to give their addresses.
+    const verdict = first.state === "unreachable" ? await checkVerdict(world, operator, world.hosts) : first;
     world.note(
       `dave: the cluster is ${verdict.state}: ${verdict.findings.map(({ problem }) => problem).join("; ")}`,
     );

@@ -1,6 +1,7 @@
 /** `quorate status` calls no member or cluster healthy that does not serve, and no cluster down that does. */
 import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
+import type { Host } from "../host.ts";
 import { Operator } from "../operator.ts";
 import type { World } from "../world.ts";
 
@@ -18,7 +19,11 @@ export function keepCheckingVerdicts(world: World, operator = new Operator(world
 }
 
 /** Runs the command, and compares its verdict with what the members did while it ran, and just before. */
-export async function checkVerdict(world: World, operator: Operator): Promise<ClusterVerdict> {
+export async function checkVerdict(
+  world: World,
+  operator: Operator,
+  machines: readonly Host[] = [],
+): Promise<ClusterVerdict> {
   const samples: (readonly EtcdMember[])[] = [];
   let hadFirewall = false;
   let cancel = (): unknown => undefined;
@@ -30,7 +35,7 @@ export async function checkVerdict(world: World, operator: Operator): Promise<Cl
   const sinceMs = world.time.now;
   sample();
   await world.time.sleep(UNNOTICED_MS);
-  const verdict = await operator.status();
+  const verdict = await operator.status(machines);
   cancel();
   // The command may have seen a change that came after the last regular sample.
   sample();
