@@ -25,14 +25,20 @@ export function followAdvice(
 ): Command {
   if (decision === undefined) return { machines: command.machines ?? [] };
   if (decision.type === "unknown-size") return { ...command, size };
-  if (decision.type === "unfit") {
-    const [, name, minor] = /^on (\w+), install etcd (3\.\d)/.exec(decision.advice ?? "") ?? [];
-    for (const host of hosts.filter((each) => each.name === name))
-      Object.assign(host.powerOff(), { version: `${minor}.30` }).powerOn();
-  }
+  if ("advice" in decision) for (const host of hosts) followPlanAdvice(host, decision.advice ?? "");
   if ("commands" in decision && decision.commands.length > 0)
     return { machines: command.machines ?? [], ...random.pick(decision.commands) };
   return decision.type === "no-source" ? { machines: hosts } : { ...command, machines: hosts };
+}
+
+/** Repairs and restarts the machine if a plan has refused because of its version or its disk. */
+function followPlanAdvice(host: Host, advice: string): void {
+  const [, minor] = new RegExp(`^on ${host.name}, install etcd (3\\.\\d)`).exec(advice) ?? [];
+  if (minor !== undefined) host.version = `${minor}.30`;
+  else if (advice.startsWith(`check the disk of ${host.name},`))
+    for (const condition of ["hangs", "onlyVotes"] as const) host.conditions.delete(condition);
+  else return;
+  host.powerOff().powerOn();
 }
 
 /** Follows the advice with which agents have exited or failed. If two disks run the same member, it wipes one of them. */
