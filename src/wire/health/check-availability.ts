@@ -147,10 +147,14 @@ function explainFailure(machine: MachineFacts, { commands, hasQuorum, voters }: 
   };
 }
 
-/** Removes a machine's name from a text, unless it is part of a longer word, as a name such as `a` often is. */
+/**
+ * Removes a machine's name from a text, unless it is part of a longer word, as a name such as `a` often is. A regular
+ * expression for each name would be too slow for a service, where anybody can report a hundred long names.
+ */
 function removeName(text: string, name: string): string {
-  const pattern = name.replaceAll(/\W/g, "\\$&");
-  return text.replaceAll(new RegExp(`(?<![a-zA-Z\\d])${pattern}(?![a-zA-Z\\d])`, "g"), "");
+  return text.replaceAll(name, (_, at: number) =>
+    /[a-zA-Z\d]/.test(text.charAt(at - 1) + text.charAt(at + name.length)) ? name : "",
+  );
 }
 
 function explainSilence(member: JudgedMember, { hasQuorum, commands, newcomers = [] }: Situation): Cause {

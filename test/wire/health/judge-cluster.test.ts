@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";
 import type { Verdict } from "#wire/health/judge-cluster.ts";
 import { LEADER_CHANGES_MIN, QUOTA_SHARES } from "#wire/health/thresholds.ts";
@@ -52,6 +52,14 @@ test("a finding names the effect with its cause, and the same error once for all
   expect(judge([HEALTHY, HEALTHY, { ...LEARNER, ...failWith("panic") }]).findings[0]?.problem).toBe(
     "the cluster has 2 of its 3 voters: m3 has failed: panic",
   );
+});
+
+test("names cost no regular expression each, because anybody can report a hundred of them to a service", () => {
+  const compile = vi.spyOn(globalThis, "RegExp");
+  onTestFinished(() => compile.mockRestore());
+  const errors = ["a", "b"].map((name) => ({ ...failWith(`bad flag in ${name}.yaml`), name }));
+  expect(judge(errors).findings.map(({ machines }) => machines)).toEqual([["a", "b"]]);
+  expect(compile).not.toHaveBeenCalled();
 });
 
 describe("the advice", () => {
