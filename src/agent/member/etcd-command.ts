@@ -1,5 +1,5 @@
 /** The command line that `quorate join` wraps, with the settings from its flags, variables or configuration file. */
-import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { isMap, parseDocument, stringify } from "yaml";
@@ -93,6 +93,7 @@ export class EtcdCommand {
    * other members at every start.
    */
   readonly #isForced: boolean;
+  #temporaryFolder: string | undefined;
 
   /**
    * Parses the command.
@@ -168,8 +169,16 @@ export class EtcdCommand {
       return withoutAgentVariables(this.#edit(isForMember, {}));
     try {
       return this.withSettings(settings, folder);
-    } catch {
-      return this.withSettings(settings, mkdtempSync(resolve(tmpdir(), "quorate-")));
+    } catch (error) {
+      const previous = this.#temporaryFolder;
+      try {
+        // Never use a name twice. Once the system has cleaned up the folder, any user can create it.
+        this.#temporaryFolder = mkdtempSync(resolve(tmpdir(), "quorate-"));
+        if (previous !== undefined) rmSync(previous, { recursive: true, force: true });
+      } catch {
+        throw error;
+      }
+      return this.withSettings(settings, this.#temporaryFolder);
     }
   }
 

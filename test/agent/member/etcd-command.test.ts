@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -136,10 +136,14 @@ test("a restart keeps a file's secret from etcd even if the data directory canno
   onTestFinished(() => void vi.unstubAllEnvs());
   const file = join(folder, "etcd.yaml");
   writeFileSync(file, `name: a\ndiscovery: ${JOIN_URL}\n`);
-  const [, flag = ""] = command(`etcd --config-file ${file}`, {}, "").toRestartLaunch(
-    join(folder, "missing"),
-  ).argv;
-  expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");
+  const etcd = command(`etcd --config-file ${file}`, {}, "");
+  const restart = (): string => etcd.toRestartLaunch(join(folder, "missing")).argv[1]?.split("=")[1] ?? "";
+  expect(readFileSync(restart(), "utf8")).toBe("name: a\n");
+  // A member on a full disk is started again and again, and each start must not leave a folder behind.
+  restart();
+  expect(readdirSync(folder)).toHaveLength(2);
+  vi.stubEnv("TMPDIR", join(folder, "missing"));
+  expect(restart).toThrow("cannot write to data directory");
 });
 
 test("join also finds its flags among the member's settings, and passes none of them on", () => {
