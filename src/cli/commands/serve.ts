@@ -15,6 +15,7 @@ import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { createServiceWording } from "#discovery/service-wording.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
+import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { type Command, printHelp } from "../support/command.ts";
@@ -22,8 +23,6 @@ import { formatManual } from "../support/manual.ts";
 import { waitForStopSignal } from "../support/stop-signal.ts";
 import { SystemdNotifier } from "../support/systemd-notify.ts";
 
-/** Log lines are dropped while this many bytes are still waiting for their reader. */
-const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** The time limit of each query with which the console checks a delegation. */
 const DNS_TIMEOUT_MS = 5000;
 
@@ -89,7 +88,7 @@ export const serve: Command = {
 function createBatchedWriter(stream: Writable): (text: string) => void {
   let pending = "";
   const flush = (): void => {
-    if (pending !== "" && stream.writableLength < BACKLOG_BYTES_MAX) stream.write(pending);
+    if (pending !== "") writeUnlessStalled(stream, pending);
     pending = "";
   };
   stream.on("error", () => {});

@@ -8,6 +8,7 @@ import type { MemberProcess } from "#agent/ports/member-program.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
+import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import type { AgentSettings, MemberSettings } from "../agent-settings.ts";
 import { readMemberStatus } from "../member-status.ts";
 import { ReadProbe } from "../read-probe.ts";
@@ -118,16 +119,21 @@ export class ChildMember implements MemberProcess {
   /** Copies the output in whole lines, so that the agent's own lines never land in the middle of one. */
   #passOn(from: Readable, to: Writable): void {
     let pending = "";
+    let isInLine = false;
     const flush = (length: number): void => {
       const text = pending.slice(0, length);
       pending = pending.slice(length);
       if (text === "") return;
-      for (const line of text.trimEnd().split("\n")) this.#errors.add(line);
-      to.write(text);
+      // The rest of a long line could be anything, such as a client's value.
+      const lines = text.trimEnd().split("\n");
+      for (const line of lines.slice(isInLine ? 1 : 0)) this.#errors.add(line);
+      isInLine = !text.endsWith("\n");
+      writeUnlessStalled(to, text);
     };
     from.setEncoding("utf8").on("data", (text: string) => {
       pending += text;
-      flush(pending.length > LINE_CHARACTERS_MAX ? pending.length : pending.lastIndexOf("\n") + 1);
+      flush(pending.lastIndexOf("\n") + 1);
+      if (pending.length > LINE_CHARACTERS_MAX) flush(pending.length);
     });
     from.once("end", () => flush(pending.length));
   }
