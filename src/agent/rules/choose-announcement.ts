@@ -11,6 +11,9 @@ import { listData } from "./silent-members.ts";
 /** An election or a normal start takes less time than this. */
 export const ELECTION_MS = 5000;
 
+/** In the error of a trial start, the member's own error follows these words. */
+export const TRIAL_FAILED = "does not start with these settings, so the cluster was not changed: ";
+
 export type AnnouncementContent = Pick<Announcement, "kind" | "reason">;
 
 /**
@@ -44,7 +47,7 @@ export function chooseAnnouncement(
   if (member === undefined)
     return activity.reason === undefined || activity.type === "failed"
       ? undefined
-      : { kind: "waiting", reason: hidePaths(activity.reason) };
+      : { kind: "waiting", reason: toPublicReason(activity.reason) };
 
   // A report of another cluster is no split if this cluster has replaced that one, because it is about to take over the
   // token.
@@ -81,9 +84,14 @@ export function isAtNewAddress(status: MachineStatus): boolean {
 export function toPublicError(error: string): string {
   const [line = ""] = hideSecrets(error).split("\n");
   return line
-    .replaceAll(/"(?:[^"\\]|\\.)*"?|(?<!\w)'[^']*'?|\{.*/g, "…")
+    .replaceAll(/"(?:[^"\\]|\\.)*"?|(?<!\w)'[^']*'?|`[^`]*`?|\{.*/g, "…")
     .replaceAll(/=\S+/g, "=…")
     .replaceAll(/[^\s(]*[/\\@]\S*?(?=[:,;)]*(?:\s|$))/g, "…");
+}
+
+function toPublicReason(reason: string): string {
+  const [own = "", error] = reason.split(TRIAL_FAILED);
+  return hidePaths(own) + (error === undefined ? "" : TRIAL_FAILED + toPublicError(error));
 }
 
 /** Removes file paths from a text, because anybody with the token's URL can read an announcement. */

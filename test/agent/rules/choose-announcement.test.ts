@@ -78,7 +78,16 @@ it("an announcement hides the paths of files, but not URLs", () => {
   );
 });
 
+it("a waiting machine announces the error of its trial start without values", () => {
+  const reason =
+    'etcd does not start with these settings, so the cluster was not changed: bad value "hunter2"';
+  expect(announce({ activity: { type: "waiting", reason } })).toBe(
+    "waiting: etcd does not start with these settings, so the cluster was not changed: bad value …",
+  );
+});
+
 it.for([
+  ["yaml: cannot unmarshal !!str `hunter2` into int", "yaml: cannot unmarshal !!str … into int"],
   [
     'invalid value "hunter\\"2" for flag -auth-token: parse error',
     "invalid value … for flag -auth-token: parse error",

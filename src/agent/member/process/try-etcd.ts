@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { TRIAL_FAILED } from "#agent/rules/choose-announcement.ts";
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
 import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
@@ -106,10 +107,7 @@ async function runTrial(
         advice:
           "stop the program that `ss -ltnp` shows there, such as another etcd, or choose another --address or other URLs",
       });
-    throw new RefusedError(
-      "flags",
-      `${argv[0]} does not start with these settings, so the cluster was not changed: ${findFailureReason(output)}`,
-    );
+    throw new RefusedError("flags", `${argv[0]} ${TRIAL_FAILED}${findFailureReason(output)}`);
   } finally {
     peer.close();
     rmSync(folder, { recursive: true, force: true });
