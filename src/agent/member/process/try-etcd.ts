@@ -18,6 +18,8 @@ import { spawnMember } from "./spawn-member.ts";
 
 /** A program passes the trial if it has neither failed nor contacted our fake peer within this time. */
 const TRIAL_MS = 30_000;
+/** An etcd that a wrapper has started gets this long to end too. Any other process of the wrapper may never end. */
+const DRAIN_MS = 5000;
 const OUTPUT_CHARACTERS_MAX = 65_536;
 /**
  * This error means that etcd got far enough, but could not reach our fake peer from its network, for example in a
@@ -96,9 +98,10 @@ async function runTrial(
     peer.on("connection", (socket) => socket.destroy());
     const closed = once(child, "close");
     const asked = once(peer, "connection", { signal }).catch(() => undefined);
-    await Promise.race([closed, asked, sleep(TRIAL_MS, undefined, { ref: false })]);
+    await Promise.race([once(child, "exit"), asked, sleep(TRIAL_MS, undefined, { ref: false })]);
     child.kill("SIGKILL");
-    await closed;
+    await Promise.race([closed, sleep(DRAIN_MS, undefined, { ref: false })]);
+    for (const stream of [child.stdout, child.stderr]) stream?.destroy();
     signal.throwIfAborted();
     if (child.killed || child.exitCode === 0 || PEER_UNREACHABLE.test(output)) return output;
     const [, taken] = PORT_IN_USE.exec(output) ?? [];
