@@ -1,6 +1,7 @@
 /** Counts a member's failed starts, explains the last one, and chooses the pause before the next. Pure. */
 import type { Problem } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { DISK_FULL } from "#wire/health/check-availability.ts";
 import type { MemberExit, MemberFailure } from "../rules/machine-status.ts";
 import { PATCH_FIRST } from "../rules/turnover/check-version.ts";
 
@@ -17,10 +18,7 @@ const SIGNAL_CODES = 128;
 const RESTART =
   "the agent keeps trying, but a corrected setting or file needs a restart of `quorate join`, such as `systemctl restart quorate-member`";
 const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
-  [
-    /no space left on device|disk quota exceeded|ENOSPC|disk is full/i,
-    "free some space on that disk, but delete nothing in the data directory's `member` folder",
-  ],
+  [DISK_FULL, "free some space on that disk, but delete nothing in the data directory's `member` folder"],
   [/address already in use|the port is in use/, "stop the program that `ss -ltnp` shows on that port"],
   [/too many learner members/, `install etcd 3.5 on this machine again; ${PATCH_FIRST}`],
   [/killed by SIGKILL/, "see `journalctl -k` on that machine for a lack of memory"],

@@ -46,7 +46,7 @@ export const CHECK_LEARNER =
 const CHECK_PEERS = "check that the members reach each other's peer URLs, in both directions";
 const CHECK_MACHINE = "look for a disk that hangs or is full, CPU overload or a suspended process";
 /** The words of the kernel, of Node and of SQLite. */
-const DISK_FULL = /no space left on device|disk quota exceeded|ENOSPC|disk is full/i;
+export const DISK_FULL = /no space left on device|disk quota exceeded|ENOSPC|disk is full/i;
 /** The times, IDs and IP addresses by which the same error differs from machine to machine. */
 const PARTICULARS = /\d{4}-\d\d-\d\d[T ][\d:.]+|\b[\da-f]{12,16}\b|\b\d+(?:\.\d+){3}\b/g;
 
