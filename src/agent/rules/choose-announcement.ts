@@ -95,6 +95,6 @@ function toPublicReason(reason: string): string {
 }
 
 /** Removes file paths from a text, because anybody with the token's URL can read an announcement. */
-export function hidePaths(text: string): string {
+function hidePaths(text: string): string {
   return text.replaceAll(/(?<=^|[\s("'])(?:\/[^\s/,;:)"']+){2,}/g, "…");
 }
