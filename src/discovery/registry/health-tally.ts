@@ -4,10 +4,10 @@
  */
 
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
-import { isFault, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
+import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 import { assessTokenHealth } from "../rules/signed/current-members.ts";
-import { listAnnouncements } from "../rules/signed/stored-messages.ts";
+import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 
 /** A cluster that is forming, down or split counts as degraded, so that one alert covers them all. */
 type CountedHealth = "healthy" | "degraded" | "silent";
@@ -30,7 +30,8 @@ export interface HealthCourse {
 /** Returns undefined for a token without a health, such as an open token. */
 export function predictHealth(state: StoredTokenState): HealthCourse | undefined {
   if (!isCluster(state) || state.signed === undefined) return undefined;
-  const faults = listAnnouncements(state, 0).filter(isFault);
+  const report = getStoredReport(state);
+  const faults = listAnnouncements(state, 0).filter((each) => isFault(each) && !isCoveredBy(report, each));
   const faultsUntil = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));
   const verdict = assessTokenHealth(state, faultsUntil);
   if (verdict === undefined) return undefined;

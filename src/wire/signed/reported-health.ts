@@ -59,10 +59,9 @@ export interface TokenMessages {
  * neither a resize nor a replayed report makes an old check look recent. For a silent cluster, the findings of its last
  * check follow the one about the silence.
  */
-export function judgeReport(
-  { report, reportedAt, announcements }: TokenMessages,
-  now: number,
-): ReportedVerdict {
+export function judgeReport(messages: TokenMessages, now: number): ReportedVerdict {
+  const { report, reportedAt } = messages;
+  const announcements = messages.announcements.filter((each) => !isCoveredBy(report, each));
   const health = report?.health;
   const checkedAt = health && Math.min(health.time, reportedAt);
   const isRecent = checkedAt !== undefined && now - checkedAt < SILENT_AFTER_MS;
@@ -116,6 +115,16 @@ export function listErrors({ findings }: ReportedVerdict): readonly Finding[] {
 
 export function isFault({ kind }: Announcement): boolean {
   return kind in FAULTS;
+}
+
+/** Whether the report's check already accounts for a member's announcement, which is then no fault of its own. */
+export function isCoveredBy(report: Report | undefined, { kind, name, time }: Announcement): boolean {
+  if (report?.health === undefined || (kind !== "no-quorum" && kind !== "cannot-report")) return false;
+  const member = report.members.find((each) => each.name === name);
+  // A machine that has died or left cannot withdraw what it announced while it was a member.
+  if (member === undefined) return time < report.health.time;
+  // An agent cannot report through a member that does not serve.
+  return kind === "cannot-report" && listUnhealthyMembers(report.health).includes(member.id);
 }
 
 function isFailure({ reason }: Announcement): boolean {

@@ -198,6 +198,15 @@ test.for([
   },
 );
 
+test("a cluster is healthy as soon as it has replaced the member that announced a fault", async () => {
+  const { cluster, clock, discovery, json } = await open();
+  const { path, post, report } = cluster("prod");
+  await report();
+  await post(announcement(clock.now - 1, 4, "cannot-report"));
+  expect(await json(`${path}?status`)).toMatchObject({ health: "healthy", announcements: [{ name: "m4" }] });
+  await expect.poll(() => discovery.health).toEqual({ healthy: 1, degraded: 0, silent: 0, down: 0 });
+});
+
 test("a cluster whose members all announce a failure is down with their error, and counts as degraded too", async () => {
   const { cluster, clock, json, text, counts, pass } = await open();
   const { path, post, report } = cluster("prod");

@@ -193,3 +193,28 @@ test.for<[string, Report | undefined, Announcement[], number?]>([
     expect(`${state}: ${problems.join("; ")}`).toBe(expected);
   },
 );
+
+test.for<[string, Report, Announcement, string[]]>([
+  [
+    "a stuck member that cannot report",
+    buildReport(first({ state: "unreachable", condition: "stuck" })),
+    { ...announce(1), kind: "cannot-report" },
+    ["member_stuck"],
+  ],
+  [
+    "a former member that could not report",
+    buildReport({}),
+    { ...announce(4, "it failed", NOW - 1), kind: "cannot-report" },
+    [],
+  ],
+  ["a former member that had no leader", buildReport({}), announce(4, "it has no leader", NOW - 1), []],
+  [
+    "a former member that had failed",
+    buildReport({}, { size: 4 }),
+    announce(4, "its member has failed: panic", NOW - 1),
+    ["vacancy"],
+  ],
+])("the announcement of %s adds nothing to the check", ([, report, announced, codes]) => {
+  const { findings } = judgeReport({ report, reportedAt: NOW, announcements: [announced] }, NOW);
+  expect(findings.map(({ code }) => code)).toEqual(codes);
+});
