@@ -125,7 +125,8 @@ function explainMember(member: JudgedMember, situation: Situation): Cause | unde
   };
 }
 
-function explainFailure(machine: MachineFacts, { commands, hasQuorum, voters }: Situation): Cause {
+function explainFailure(machine: MachineFacts, situation: Situation): Cause {
+  const { commands, hasQuorum, voters } = situation;
   const { name, failure } = machine;
   const repair = `correct that error, and ${commands.restart}`;
   const { problem = "the reason is in the log", advice = repair } = failure ?? {};
@@ -137,8 +138,11 @@ function explainFailure(machine: MachineFacts, { commands, hasQuorum, voters }: 
         "free some space on that disk or enlarge it, but delete nothing in the data directory; the member then starts by itself",
       key: "",
     };
-  const isReplaceable = hasQuorum && voters.some((voter) => voter === machine);
-  const otherwise = isReplaceable ? `; if you cannot correct it, ${commands.replace}` : "";
+  const replaceable = hasQuorum ? voters.find((voter) => voter === machine) : undefined;
+  const otherwise =
+    replaceable === undefined
+      ? ""
+      : (describeSpare(replaceable, situation) ?? `; if you cannot correct it, ${commands.replace}`);
   return {
     code: "member_failed",
     predicate: `has failed: ${problem}`,
@@ -157,7 +161,8 @@ function removeName(text: string, name: string): string {
   );
 }
 
-function explainSilence(member: JudgedMember, { hasQuorum, commands, newcomers = [] }: Situation): Cause {
+function explainSilence(member: JudgedMember, situation: Situation): Cause {
+  const { hasQuorum, commands } = situation;
   const { id, addedAt, isLearner, silence } = member;
   if (addedAt !== undefined)
     return {
@@ -168,14 +173,16 @@ function explainSilence(member: JudgedMember, { hasQuorum, commands, newcomers =
   const predicate = silence === undefined ? "is unreachable" : `is unreachable (${silence})`;
   const advice = `check the machine and the network, and ${commands.start}`;
   if (!hasQuorum) return { code: "member_unreachable", predicate, advice };
+  const otherwise = describeSpare(member, situation) ?? `; if the machine is gone, ${commands.replace}`;
+  return { code: "member_unreachable", predicate, advice: advice + otherwise };
+}
+
+/** Returns the end of the advice for a member that a spare is about to replace, so that nobody starts another machine. */
+function describeSpare({ id }: MemberFacts, { newcomers = [] }: Situation): string | undefined {
   const spare = newcomers.find(
     ({ waitingFor, replacesInMs }) => replacesInMs !== undefined && waitingFor?.includes(id),
   );
-  const otherwise =
-    spare === undefined
-      ? `if the machine is gone, ${commands.replace}`
-      : `otherwise ${spare.name} replaces it in ${formatCountdown(spare.replacesInMs ?? 0)}`;
-  return { code: "member_unreachable", predicate, advice: `${advice}; ${otherwise}` };
+  return spare && `; otherwise ${spare.name} replaces it in ${formatCountdown(spare.replacesInMs ?? 0)}`;
 }
 
 /** Formats the time that is left in whole seconds, such as `4m12s`. */
@@ -201,7 +208,7 @@ function explainStuck(member: JudgedMember, situation: Situation): Cause {
   return {
     code: "member_stuck",
     predicate,
-    advice: `${CHECK_MACHINE}, and then ${commands.restart}${removal}`,
+    advice: `${CHECK_MACHINE}, and then ${commands.restart}${describeSpare(member, situation) ?? removal}`,
   };
 }
 

@@ -93,7 +93,11 @@ describe("the advice", () => {
 
   test("names the spare that is about to replace a member", () => {
     const newcomers = [{ name: "m4", waitingFor: "member m3 (a3) is silent", replacesInMs: 251_200 }];
-    expect(readAdvice(judge([HEALTHY, HEALTHY, GONE], { newcomers }))).toContain("m4 replaces it in 4m12s");
+    for (const third of [GONE, HUNG, BAD_FLAG]) {
+      const advice = readAdvice(judge([HEALTHY, HEALTHY, third], { newcomers }));
+      expect(advice).toContain("m4 replaces it in 4m12s");
+      expect(advice).not.toContain("a new machine");
+    }
   });
 
   test("names no command of the agent if there are no agents", () => {
