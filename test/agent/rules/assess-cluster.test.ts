@@ -462,6 +462,12 @@ describe("the status of a machine in a cluster that has a quorum", () => {
 
   it.for<[string, Partial<AnsweringMachine>, string, RegExp]>([
     ["member_cut_off", LEADERLESS, "voter stuck", /peer URLs/],
+    [
+      "member_stuck",
+      { member: { role: "starting", serves: false, isAdvancing: false }, activity: { type: "stopping" } },
+      "voter stuck",
+      /a disk that hangs/,
+    ],
     ["member_starting", { member: { role: "starting" } }, "voter starting", /is starting/],
     [
       "member_starting",

@@ -128,8 +128,7 @@ function describeAnswer(
     serves: evidence.serves && !isDeposed && !listed.isLearner,
     isAdvancing: evidence.isAdvancing || isStarting || listed.isLearner,
     waitingFor: member === undefined || listed.isLearner ? facts.waitingFor : undefined,
-    // etcd stays at its start until it has found a leader.
-    claim: role === "starting" ? "no-leader" : role === "unknown" ? undefined : role,
+    claim: readClaim(machine),
     isHidden,
     cause: damage ?? (isHidden ? explainFault(fault) : checkAddress(machine, view)),
     isDefragmenting,
@@ -140,6 +139,12 @@ function describeAnswer(
       lacksRoomForCopy: checkRoomForCopy(machine) !== undefined,
     },
   };
+}
+
+function readClaim({ member, activity }: AnsweringMachine): MemberFacts["claim"] {
+  if (member?.role !== "starting") return member?.role === "unknown" ? undefined : member?.role;
+  // etcd serves no clients until it has found a leader, but it also closes its client port when it hangs in its shutdown.
+  return activity.type === "stopping" ? undefined : "no-leader";
 }
 
 function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Partial<Problem> = {}): Cause {
