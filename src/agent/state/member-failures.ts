@@ -21,6 +21,7 @@ const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
   [DISK_FULL, "free some space on that disk, but delete nothing in the data directory's `member` folder"],
   [/address already in use|the port is in use/, "stop the program that `ss -ltnp` shows on that port"],
   [/too many learner members/, `install etcd 3.5 on this machine again; ${PATCH_FIRST}`],
+  [/the watchdog killed it/, "look for a disk that hangs, CPU overload or a suspended process"],
   [/killed by SIGKILL/, "see `journalctl -k` on that machine for a lack of memory"],
 ];
 
