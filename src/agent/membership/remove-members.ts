@@ -60,7 +60,7 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
       const advice =
         reason?.code === "no_leader"
           ? "start the stopped members, or see `quorate docs cluster/lost-quorum`"
-          : (reason?.advice ?? "it is safe to repeat the command");
+          : (reason?.advice ?? "run `quorate status` to see why; it is safe to repeat the command");
       const urls = removal.cluster.members.flatMap(({ clientUrls }) => clientUrls);
       const problem = reason?.problem ?? `still waiting for the members at ${urls.join(", ")}`;
       throw new EnvironmentError("timeout", `not finished after ${formatDuration(timeoutMs)}: ${problem}`, {

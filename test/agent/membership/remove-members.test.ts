@@ -8,7 +8,7 @@ afterEach(() => vi.restoreAllMocks());
 
 test.for([
   ["no_leader", "see `quorate docs cluster/lost-quorum`"],
-  ["unavailable", "it is safe to repeat the command"],
+  ["unavailable", "run `quorate status` to see why; it is safe to repeat the command"],
 ] as const)("a removal that times out with %s says: %s", async ([code, advice]) => {
   vi.spyOn(LeaderCluster.prototype, "readRoster").mockRejectedValue(new EnvironmentError(code, "it failed"));
   const stop = new AbortController();
