@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { storeMember } from "#test/agent/jobs/stored-machine.ts";
 import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 
@@ -61,4 +62,22 @@ test.for([
     "this etcd was built without Go modules, as Debian builds it",
   );
   expect(listCodes(await listReleaseFindings([etcd], TRAP))).toEqual(codes);
+});
+
+test("doctor rejects an etcd that is too old for the member's data", async () => {
+  const { location } = await storeMember({ pending: [{ clusterVersionSet: { ver: "3.6.0" } }] });
+  const listUnfit = async (version: string) => {
+    const urls = [`--listen-peer-urls=${await getFreeUrl()}`, `--listen-client-urls=${await getFreeUrl()}`];
+    const flags = [...urls, `--advertise-client-urls=${SERVICE}`, `--data-dir=${location.dataDir}`];
+    const findings = await examine([], [createFakeBinary(version), ...flags]);
+    return findings.filter(({ code }) => code === "version_unfit");
+  };
+  expect(await listUnfit("3.5.30")).toMatchObject([
+    {
+      severity: "error",
+      what: "etcd 3.5.x is too old for its data, which has cluster version 3.6",
+      fix: expect.stringContaining("install etcd 3.6") as string,
+    },
+  ]);
+  expect(await listUnfit("3.6.14")).toEqual([]);
 });
