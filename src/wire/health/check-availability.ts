@@ -218,7 +218,7 @@ function addEffect(effect: string, cause: Finding): Finding {
 }
 
 function addFounding(causes: readonly Finding[], situation: Situation): readonly Finding[] {
-  const { size = 0, members, voters, newcomers = [], absentees = [] } = situation;
+  const { size = 0, members, voters, newcomers = [], absentees = [], commands } = situation;
   const effect = "the cluster has not formed yet";
   const [cause, ...others] = causes;
   if (cause !== undefined) {
@@ -233,10 +233,15 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
     ...absentees.map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`),
   ];
   const problem = [effect, ...(missing > 0 && absentees.length === 0 ? [] : reasons)].join("; ");
+  // Without the token's reports, new machines in the place of a lost cluster look like founders.
+  const ifLost =
+    members.length === 0
+      ? `; if the cluster has run before and its machines are lost, ${commands.recover}`
+      : "";
   const advice =
     missing > 0
       ? `start \`quorate join\` on ${plural(missing, "more machine")}`
-      : `if this lasts, ${CHECK_PEERS}, and read their logs`;
+      : `if this lasts, ${CHECK_PEERS}, and read their logs${ifLost}`;
   return [createFinding("not_formed", problem, advice)];
 }
 

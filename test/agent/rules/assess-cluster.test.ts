@@ -299,6 +299,20 @@ describe("the status of a cluster without a leader", () => {
     expect(readFirst(verdict)).toMatch(/^(?:member|data)_\w+: the cluster has no quorum: (?:m1, )?m[23]/);
   });
 
+  it("mentions a recovery if enough machines wait, and none has data", () => {
+    const verdict = evaluate(
+      [1, 2, 3].map((n) => answer(n, SPARE)),
+      { hints: { contacts: [] } },
+    );
+    expect(readFirst(verdict)).toMatch(/^not_formed: .*if the cluster has run before.*quorate recover/);
+  });
+
+  it("does not take a starting copy of a disk for the member that serves", () => {
+    const members = [listMember(1)];
+    const copy = answer(1, { name: "a-copy", instance: "copy", member: { role: "starting" } }, { members });
+    expect(evaluate([copy, answer(1, {}, { members })]).state).not.toBe("down");
+  });
+
   it("does not wait for an election if members at new addresses lack a majority with the one that has stayed", () => {
     const members = [1, 2, 3, 4, 5].map((n) => listMember(n));
     const moved = [1, 2, 3, 4].map((n) =>

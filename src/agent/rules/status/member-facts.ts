@@ -7,7 +7,7 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { sharesUrl } from "../decide-join.ts";
 import { isReplaced } from "../lineage.ts";
-import { toMemberEvidence } from "../machine-status.ts";
+import { isServing, toMemberEvidence } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { describeSilence, type SilentMember } from "../silent-members.ts";
 import { checkRoomForCopy } from "../space/decide-defragmentation.ts";
@@ -78,7 +78,9 @@ function toMemberFacts(member: ReportedMember, view: ClusterStatusView): MemberF
       cause,
     };
   }
-  const machine = view.machines.find((each) => findMembership(each, view) === member);
+  // A copy of the member's disk must not hide the member that serves.
+  const holders = view.machines.filter((each) => findMembership(each, view) === member);
+  const machine = holders.find((each) => isServing(each.member)) ?? holders[0];
   if (machine !== undefined) return { ...listed, ...describeAnswer(machine, member, view) };
   const cause = {
     code: "data_missing",
