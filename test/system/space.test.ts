@@ -153,7 +153,8 @@ test.for([
     expect(c.program.output).toMatch(/promoted the learner.*defragmented this member.*apply its quota/s);
     await waitForReport(cluster.joinUrl, "a", "b", "c");
     await awaitHealthy(cluster);
-    await fill(cluster, a, (count) => `key/${count}`);
+    // A node only applies its quota to the requests of its own clients.
+    await fill(cluster, c, (count) => `key/${count}`);
   },
 );
 
