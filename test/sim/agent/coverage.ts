@@ -147,6 +147,7 @@ export const AGENT_STATES = [
   "excused revision: generation unknown",
   "excused return: departure unknown",
   "excused promotion: swapped address",
+  "excused version: just replaced",
   "excused promotion: no counters",
   "end: healed",
   "end: no data left",

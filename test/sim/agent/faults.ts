@@ -139,6 +139,7 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   versionChanged: crashMembers((host, later) => {
     const { version } = host;
     host.version = host.world.random.pick(["3.4.23", "3.4.23", "3.7.1"]);
+    host.versionChangedAtMs = host.world.time.now;
     later(() => (host.version = version));
   }),
   diskFull: causeCondition("diskFull"),

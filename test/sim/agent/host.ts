@@ -87,6 +87,8 @@ export class Host implements Computer {
   rejection: ErrorCode | undefined;
   /** The last advice of the agent, in its log or at its exit, until an operator has followed that advice. */
   advice = "";
+  /** When etcd was last replaced beside a running agent. */
+  versionChangedAtMs = Number.NEGATIVE_INFINITY;
   /** The cluster that has added this machine, until its new member has data. */
   admittedTo: Cluster | undefined;
   /** When its member last ran, or had a good reason not to. */

@@ -65,12 +65,17 @@ export function checkChange({ process, cluster, atMs }: SurveyTruth, needsLock =
   );
 }
 
+/** An agent relies on a trial start for 30 seconds, and then needs a moment to make its change. */
+const TRIAL_VALID_MS = 35_000;
+
 /** Members run 3.5 or 3.6. A broken image has 3.4 or 3.7, and so has a cluster that was recovered with it. */
 function checkOwnVersion({ process: { world, place }, running }: SurveyTruth): void {
   const host = world.host(place.name);
   const fits =
     running.some(({ version }) => parseMinor(version) === parseMinor(host.version)) ||
     /^3\.[56]\./.test(host.version);
+  if (!fits && world.time.now - host.versionChangedAtMs < TRIAL_VALID_MS)
+    return world.reach("excused version: just replaced");
   world.check(
     fits || host.has("hidesVersion"),
     "version-first",

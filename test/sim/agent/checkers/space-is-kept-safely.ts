@@ -56,7 +56,7 @@ export function checkDisarm({ host, data }: EtcdMember): void {
   );
 }
 
-/** @param hasJustReplayed Whether the member's file has grown by replaying the log. */
+/** @param hasJustReplayed Whether the member was added to a running cluster, and its file has grown by replaying the log. */
 export function checkAlarm({ host }: EtcdMember, hasJustReplayed: boolean): void {
   host.world.check(
     !hasJustReplayed,

@@ -36,9 +36,8 @@ export async function checkVerdict(
   sample();
   await world.time.sleep(UNNOTICED_MS);
   const verdict = await operator.status(machines);
-  cancel();
-  // The command may have seen a change that came after the last regular sample.
-  sample();
+  // The command can see that a majority has gone before the remaining members notice it.
+  if (verdict.state === "down") await world.time.sleep(UNNOTICED_MS);
   cancel();
 
   const { state, clusterId, rows } = verdict;

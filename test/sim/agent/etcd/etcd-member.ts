@@ -197,7 +197,8 @@ export class EtcdMember implements MemberProcess {
     data.dbBytes = Math.max(data.dbBytes, this.dbInUseBytes, replayedBytes);
     const isOverQuota = data.dbBytes >= (this.quotaBytes ?? Number.POSITIVE_INFINITY);
     if (!isOverQuota || data.cluster.isFull || this.leader === undefined) return;
-    checkAlarm(this, replayedBytes > 0);
+    const isFounder = data.cluster.first.members.some(({ id }) => id === this.id);
+    checkAlarm(this, replayedBytes > 0 && !isFounder);
     data.cluster.alarms = [...data.cluster.alarms, { member: this.id, type: "NOSPACE" }];
     this.host.note("raises the NOSPACE alarm");
     states.add("database full");
