@@ -57,7 +57,9 @@ test.for(["open", "signed"])(
     await crashed.program.waitForOutput(kind === "open" ? REGISTERED : /1 of 2 founders have registered/);
     await crashed.program.stop("SIGKILL");
     const b = await startMember(lab, etcd, { name: "b", flags: [] });
-    await b.program.waitForOutput(/"starting etcd"/);
+    await b.program.waitForOutput(
+      kind === "open" ? /"starting etcd"/ : /a majority of the founders must reach/,
+    );
     const a = await startAgain(lab, etcd, crashed, { flags: [] });
     await waitUntilReady([a, b]);
     const child = await lab.ok("pgrep", ["-P", `${a.program.pid}`]);

@@ -28,7 +28,7 @@ test("a cluster of one with a member that never started recovers, past a small d
 
   const filler = join(dir, "filler");
   await lab.ok("fallocate", ["--length=200M", filler], { place });
-  await awaitFindings(cluster, ["member_unreachable", "disk_low"]);
+  await awaitFindings(cluster, ["member_unstarted", "disk_low"]);
   expectExit(await cluster.operate("recover", "--yes"), 1, /a needs \d+ MB of free space .*free that space/s);
   await lab.ok("rm", [filler], { place });
 
