@@ -60,6 +60,8 @@ export function confirmPlan(order: RecoveryOrder, survey: MachineSurvey): FullPl
 
   const plan = planRecovery(survey, order.request, order);
   if (plan.type === "healthy" || plan.type === "under-way") reject("the cluster has a quorum again");
+  // A machine's trial start can only run once its member has stopped, so this is news, but no change of the plan.
+  if (plan.type === "unfit") throw new RefusedError("not_recovered", plan.problem, { advice: plan.advice });
   // This machine may reach a machine that the operator's command cannot. Say so, because running the command from the
   // same place would only produce the same plan again.
   const unseen = machines.find(

@@ -95,7 +95,7 @@ test(
   scenario(async ({ m3, fail, becomeHealthy }, first) => {
     m3.conditions.add("brokenProgram");
     expect((await fail(LATEST)).message).toMatch(
-      /no data was changed: .*m3 could not join .*cannot run etcd/,
+      /no data was changed: m3 could not join .*cannot run etcd/,
     );
     m3.conditions.clear();
     expect(await becomeHealthy()).toBe(first);
