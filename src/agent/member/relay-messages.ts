@@ -7,6 +7,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { MessageFrameReader } from "#node/peer/streams/message-stream.ts";
 import { decodeBounded, isLinkHeartbeat } from "#node/peer/streams/stream-codec.ts";
+import { MessageType } from "#raft/message.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { ConnectionPool, finishRequest, limitSilence, startRequest } from "#wire/client/http-request.ts";
@@ -61,8 +62,10 @@ export async function relayMessages(
     if (stream.statusCode !== 200) return;
     for await (const chunk of stream as AsyncIterable<Uint8Array>) {
       frames.queue.push(chunk);
-      for (let body = frames.next(); body !== undefined; body = frames.next()) {
-        if (isLinkHeartbeat(decodeBounded(body))) continue;
+      if (stream.readableLength > 0) continue;
+      const bodies: Uint8Array[] = [];
+      for (let body = frames.next(); body !== undefined; body = frames.next()) bodies.push(body);
+      for (const body of selectMessages(bodies)) {
         const post = { method: "POST", path: "/raft", headers, body } as const;
         const { status } = await requestMember(destination, post, options);
         if (status !== 204) return;
@@ -72,4 +75,18 @@ export async function relayMessages(
     request.destroy();
     pool.close();
   }
+}
+
+/**
+ * Returns the messages that are worth a request. Of the heartbeats that have piled up, and of the responses to them, the
+ * last one says everything. If we posted them all, a busy machine would fall further and further behind.
+ */
+export function selectMessages(bodies: readonly Uint8Array[]): readonly Uint8Array[] {
+  const messages = bodies
+    .map((body) => ({ body, message: decodeBounded(body) }))
+    .filter(({ message }) => !isLinkHeartbeat(message));
+  const outdated = [MessageType.heartbeat, MessageType.heartbeatResp].flatMap((type) =>
+    messages.filter(({ message }) => message.type === type).slice(0, -1),
+  );
+  return messages.filter((each) => !outdated.includes(each)).map(({ body }) => body);
 }
