@@ -158,6 +158,8 @@ async function readMetrics(
     headers: { Host: host, "Accept-Encoding": "gzip" },
   } as const;
   const { status, headers, bytes, body } = await requestMember(url, request, options);
+  // A node whose start fails answers the requests that it has held in this way.
+  if (status === 503) return { role: "starting" };
   const isCompressed = headers["content-encoding"] === "gzip";
   const page = isCompressed ? gunzipSync(bytes, { maxOutputLength: METRICS_BYTES_MAX }).toString() : body;
   const parsed = parseMemberMetrics(page, id);

@@ -270,11 +270,11 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
   const serves = isServing(member) && !isLearner;
   // An agent of version 0.4 does not follow the progress of a start.
   const isAdvancing = member?.isAdvancing ?? member?.role === "starting";
-  // The last failure only explains a member that is still starting. One that keeps running has another problem.
-  const isRestarting = failure !== undefined && !serves && (member === undefined || isAdvancing);
+  // The last failure no longer explains a member that is known to have got past its start. It has another problem.
+  const isPastStart = member?.serves === false && !isAdvancing;
   return {
     answers: true,
-    hasFailed: activity.type === "failed" || isRestarting,
+    hasFailed: activity.type === "failed" || (failure !== undefined && !serves && !isPastStart),
     serves,
     isAdvancing: isLearner || machine.isDefragmenting === true || isAdvancing,
     isCorrupt: alarms.some(({ type, member: id }) => type === "CORRUPT" && id === data?.memberId),
