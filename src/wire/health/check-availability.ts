@@ -103,8 +103,10 @@ export function checkAvailability(
   ];
   if (isInterrupted) return causes.filter(({ code }) => code !== "member_starting");
   if (facts.isForming) return addFounding(causes, situation);
-  if (!situation.hasQuorum && voters.length > 0) return addLostQuorum(causes, situation);
-  return isVacant ? addVacancy(causes, situation) : causes;
+  if (situation.hasQuorum || voters.length === 0) return isVacant ? addVacancy(causes, situation) : causes;
+  const explained = addLostQuorum(causes, situation);
+  // Even if no voter can be asked, their list shows a vacancy.
+  return isVacant && voters.every(({ isHidden }) => isHidden) ? addVacancy(explained, situation) : explained;
 }
 
 /** Returns why a member does not serve, unless that is routine, or only an effect of what another finding names. */

@@ -54,8 +54,10 @@ export function addVerdict(
 function selectReported(reported: ReportedVerdict, sections: readonly ReportSection[]): readonly Finding[] {
   const { state, checkedAt, findings, relayed } = reported;
   const source = sections.findLast(({ isJudged }) => isJudged)?.name;
-  // The members of a cluster that was just adopted do not report yet.
-  if (state === "silent") return checkedAt === undefined ? [] : findings.slice(0, 1);
+  if (state === "silent" && checkedAt !== undefined) return findings.slice(0, 1);
+  // The members of a cluster that was just adopted do not report yet, so only their number is known.
+  if (state === "silent")
+    return source === undefined ? findings.filter(({ code }) => code === "vacancy") : [];
   if (source === "agents") return [];
   return source === undefined && checkedAt !== undefined ? findings : relayed;
 }
