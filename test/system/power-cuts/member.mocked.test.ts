@@ -18,6 +18,8 @@ import { openV3 } from "#test/support/v3-state.ts";
 import { openExt4Disk } from "./ext4-disk.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
+// This check only reads, and does not run after an upgrade, which the tests below pretend in order to avoid threads.
+vi.mock("#node/storage/transfer/check-received.ts", () => ({ checkReceived: () => Promise.resolve() }));
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
 vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),
