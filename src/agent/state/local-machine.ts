@@ -33,6 +33,8 @@ import { StateStore } from "./state-store.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
 const DAMAGED_MAX = 64;
+/** A defragmentation only explains a member that neither serves nor advances for this long. After that, it is stuck. */
+const DEFRAGMENTATION_IDLE_MS = 120_000;
 
 export class LocalMachine implements AgentContext {
   readonly machine: Machine;
@@ -59,6 +61,8 @@ export class LocalMachine implements AgentContext {
   #process: MemberProcess | undefined;
   #member: MemberStatus | undefined;
   #reading: Promise<void> | undefined;
+  /** Since when the member has been paused for a defragmentation without a sign of progress. */
+  #idleSinceMs: number | undefined;
   #listing:
     | { readonly origin: string; readonly backups: Omit<BackupListing, "damaged"> | undefined }
     | undefined;
@@ -254,6 +258,15 @@ export class LocalMachine implements AgentContext {
     return this.#stored;
   }
 
+  /** Returns the value of `MachineStatus.isDefragmenting`. */
+  #checkDefragmentation(nowMs: number): boolean {
+    const member = this.#member;
+    const isPaused = this.isDefragmenting || member?.isDefragmenting === true;
+    const isIdle = isPaused && !isServing(member) && !member?.isAdvancing;
+    this.#idleSinceMs = isIdle ? (this.#idleSinceMs ?? nowMs) : undefined;
+    return isPaused && nowMs - (this.#idleSinceMs ?? nowMs) < DEFRAGMENTATION_IDLE_MS;
+  }
+
   #describe(stored: StoredData | undefined): MachineStatus {
     const { contact, instance, version, disk, policy } = this.machine;
     const clock = this.machine.clock(this.#signal);
@@ -271,7 +284,7 @@ export class LocalMachine implements AgentContext {
       aside: this.#aside.map((each) => toDataStatus(each, state)),
       member: this.#member,
       isUnpromoted: this.countUnpromoted(data?.clusterId) > 0 || undefined,
-      isDefragmenting: this.isDefragmenting || this.#member?.isDefragmenting,
+      isDefragmenting: this.#checkDefragmentation(clock.now()),
       faults: [...this.#faults.values()],
       alarms: hasLeader(this.#member) ? this.alarms : undefined,
       contacts: this.addresses.listCallers(clock.now()),

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
 import { listVoters } from "./etcd/log.ts";
 import { scenario } from "./script.ts";
 
@@ -26,6 +27,22 @@ test(
     for (const { volume } of world.hosts) expect(volume.data?.dbBytes).toBeLessThan(85_000);
     expect(world.states.counts["database full"]).toBe(0);
     expect(cluster.isFull).toBe(false);
+  }, QUOTA),
+);
+
+test(
+  "a member whose disk hangs during a defragmentation ends up stuck, and no longer holds back the others",
+  scenario(async ({ world, operator, wait, becomeHealthy }, cluster) => {
+    cluster.burstBytes = QUOTA.quotaBytes;
+    const findPaused = () => world.hosts.find(({ member }) => member?.isDefragmenting);
+    await world.waitFor(() => findPaused() !== undefined, 60_000);
+    const host = must(findPaused(), () => "no member is being defragmented");
+    host.conditions.add("hangs");
+    await wait(200);
+    expect((await operator.status()).rows.find(({ name }) => name === host.name)?.health).toBe("stuck");
+    host.conditions.clear();
+    host.powerOff().powerOn();
+    expect(await becomeHealthy()).toBe(cluster);
   }, QUOTA),
 );
 

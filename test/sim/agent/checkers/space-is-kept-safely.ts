@@ -29,8 +29,9 @@ export function checkDefragmentation(member: EtcdMember): void {
   const wasFull = cluster.isFull || cluster.disarmedAtMs > sinceMs;
   for (const { member: other } of world.hosts) {
     if (other?.data.cluster !== cluster || !other.isDefragmenting) continue;
-    // While the database is full, a member that cannot be reached is not waited for.
-    const isHidden = wasFull && !world.network.hasRoute(host, other.host, "member");
+    // While the database is full, a member that hangs or cannot be reached is not waited for.
+    const isLost = other.host.has("hangs") || !world.network.hasRoute(host, other.host, "member");
+    const isHidden = wasFull && isLost;
     world.check(isHidden, "one-defragmentation", `${name} and ${other.host.name} pause together`);
   }
   world.check(
