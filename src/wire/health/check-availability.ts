@@ -224,8 +224,9 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
   const effect = "the cluster has not formed yet";
   const [cause, ...others] = causes;
   if (cause !== undefined) {
-    // Founders that are gone hold their places, so no new machine can complete the founding.
-    const outlook = voters.length > 0 && !isMajorityIntact(voters) ? `; ${adviseRecovery(situation)}` : "";
+    // Founders that are gone or have failed hold their places, so no new machine can complete the founding.
+    const isBlocked = !isMajorityIntact(voters) || voters.every(({ hasFailed }) => hasFailed);
+    const outlook = voters.length > 0 && isBlocked ? `; ${describeOutlook(situation)}` : "";
     return [{ ...addEffect(effect, cause), advice: cause.advice + outlook }, ...others];
   }
   // A founder with a wrong address runs although it does not answer, and only its announcement says why it waits.
@@ -264,9 +265,7 @@ function addLostQuorum(causes: readonly Finding[], situation: Situation): readon
   const others = causes.filter((each) => each !== cause);
   if (cause === undefined || running.length >= quorum)
     return [explainStandstill(running, situation), ...causes];
-  const outlook = isMajorityIntact(voters)
-    ? "a majority still has its data, so you only need `quorate docs cluster/lost-quorum` if that data turns out to be unusable"
-    : adviseRecovery(situation);
+  const outlook = describeOutlook(situation);
   return [{ ...addEffect(effect, cause), advice: `${cause.advice}; ${outlook}` }, ...others];
 }
 
@@ -274,7 +273,10 @@ function isMajorityIntact(voters: readonly MemberFacts[]): boolean {
   return voters.filter(isIntact).length >= getQuorum(voters.length);
 }
 
-function adviseRecovery({ voters, commands }: Situation): string {
+/** Says when a recovery becomes necessary. */
+function describeOutlook({ voters, commands }: Situation): string {
+  if (isMajorityIntact(voters))
+    return "a majority still has its data, so you only need `quorate docs cluster/lost-quorum` if that data turns out to be unusable";
   const majority = `${getQuorum(voters.length)} of the ${plural(voters.length, "voter")}`;
   return `if you cannot bring back ${majority} with their data and addresses, ${commands.recover}`;
 }

@@ -313,6 +313,14 @@ describe("the status of a cluster without a leader", () => {
     expect(evaluate([copy, answer(1, {}, { members })]).state).not.toBe("down");
   });
 
+  it("does not count on a learner to bring together voters at new addresses", () => {
+    const members = MEMBERS.with(2, listMember(3, { isLearner: true }));
+    const moved = [1, 2].map((n) =>
+      answer(n, { ...LEADERLESS, peerUrls: [`http://10.0.9.${n}:2380`] }, { members }),
+    );
+    expect(readFirst(evaluate([...moved, answer(3, LEADERLESS, { members })]))).toMatch(/^member_moved/);
+  });
+
   it("does not wait for an election if members at new addresses lack a majority with the one that has stayed", () => {
     const members = [1, 2, 3, 4, 5].map((n) => listMember(n));
     const moved = [1, 2, 3, 4].map((n) =>

@@ -11,6 +11,7 @@ const REPAIRS: Partial<Record<HealthCode, readonly Condition[]>> = {
   member_stuck: ["hangs", "onlyVotes"],
   member_cut_off: ["hangs", "onlyVotes"],
   no_quorum: ["hangs", "onlyVotes"],
+  member_removed: ["hangs", "onlyVotes"],
   other_cluster: ["hangs", "onlyVotes"],
   vacancy: ["hangs", "onlyVotes"],
 };

@@ -155,15 +155,18 @@ function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Part
 
 /**
  * With a quorum, a member announces a new address by itself. Without one, it is only found if it has another member's
- * address, or by the members that have not moved, because it can dial them. Members that have moved cannot reach each
+ * address, or by the voters that have not moved, because it can dial them. Members that have moved cannot reach each
  * other, so an election is only certain if each of them has a majority together with those that have not.
  */
 function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
   if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member)))
     return undefined;
   const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
-  const unmoved = running.filter((each) => sharesUrl(each, findMembership(each, view) ?? { peerUrls: [] }));
-  const voters = view.members.filter(({ isLearner }) => !isLearner);
+  // The member dials the addresses in its own list, which may be older than that of the others.
+  const voters = (machine.data?.members ?? []).filter(({ isLearner }) => !isLearner);
+  const unmoved = voters.filter((voter) =>
+    running.some((each) => findMembership(each, view)?.id === voter.id && sharesUrl(each, voter)),
+  );
   if (unmoved.length + 1 >= getQuorum(voters.length)) return undefined;
   return {
     code: "member_moved",
