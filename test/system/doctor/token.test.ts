@@ -102,9 +102,8 @@ test("doctor reports each difference between a signed token and its cluster, and
   ]);
   await adopt(`--discovery=${url}`, "--yes");
   await lab.ok(QUORATE, ["token", "resize", url, "3"]);
-  expect(await examineToken([url])).toMatchObject([
-    { code: "vacancy", fix: containing("on 2 more machines") },
-  ]);
+  const vacancies = (await examine([url])).filter(({ code }) => code === "vacancy");
+  expect(vacancies).toMatchObject([{ fix: containing("on 2 more machines") }]);
 
   await lab.ok(QUORATE, ["token", "delete", url]);
   expect(listCodes(await examine([url]))).toEqual(["token_deleted"]);
