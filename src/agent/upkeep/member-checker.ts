@@ -65,7 +65,8 @@ export class MemberChecker {
     // Discard the results if this member is stopping. Its requests fail then, which says nothing about the others.
     this.#signal.throwIfAborted();
     this.#last = new Map(checks.map((check) => [check.id, check]));
-    const unheardIds = this.#findUnheard(members);
+    // The time for which a member was down does not count, or it would seem stuck as soon as it is back.
+    const unheardIds = this.#findUnheard(checks.filter(({ result }) => result !== "down"));
     // A disk that hangs can block the agent too, and the member's peer port still answers then.
     return checks.map((check) =>
       check.result === "answers" && unheardIds.includes(check.id)
@@ -75,7 +76,7 @@ export class MemberChecker {
   }
 
   /** Takes note of the leader's counters, and returns the IDs of the members that it does not hear. */
-  #findUnheard(members: readonly ReportedMember[]): readonly string[] {
+  #findUnheard(members: readonly MemberCheck[]): readonly string[] {
     const leader = this.#leader;
     const nowMs = this.#clock.now();
     const others = leader === undefined ? [] : members.filter(({ id }) => id !== leader.id);
