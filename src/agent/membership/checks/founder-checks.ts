@@ -70,9 +70,12 @@ export class FounderChecks {
   /** Returns undefined if the founder answers, or else a description of the failure. */
   async #callFounder(other: Contact): Promise<string | undefined> {
     const { agents, contact, logger } = this.#context.machine;
+    // On a shared host, a founder may have another port after a restart, which only its announcement shows.
+    const announced = this.#context.token.announcements.find((each) => isSameFounder(each, other));
+    const called = { ...other, agentPort: announced?.agentPort ?? other.agentPort };
     // A private address may lead to another machine from here, or to the founder after it has changed its address.
     let stranger: string | undefined;
-    const silence = await callAgent(agents, other, this.#signal, (status) => {
+    const silence = await callAgent(agents, called, this.#signal, (status) => {
       const { name, peerUrls, programVersion } = status;
       if (!isSameFounder(status, other))
         stranger = `${other.peerUrls.join(",")} (the agent of ${name} answers, with ${peerUrls.join(",")})`;
