@@ -300,10 +300,7 @@ describe("the status of a cluster without a leader", () => {
   });
 
   it("mentions a recovery if enough machines wait, and none has data", () => {
-    const verdict = evaluate(
-      [1, 2, 3].map((n) => answer(n, SPARE)),
-      { hints: { contacts: [] } },
-    );
+    const verdict = evaluate([1, 2, 3].map((n) => answer(n, SPARE)));
     expect(readFirst(verdict)).toMatch(/^not_formed: .*if the cluster has run before.*quorate recover/);
   });
 
