@@ -94,9 +94,7 @@ test(
   "a restore does not commit if the program of a machine that must join no longer starts",
   scenario(async ({ m3, fail, becomeHealthy }, first) => {
     m3.conditions.add("brokenProgram");
-    expect((await fail(LATEST)).message).toMatch(
-      /no data was changed: m3 could not join .*cannot run etcd/,
-    );
+    expect((await fail(LATEST)).message).toMatch(/no data was changed: m3 could not join .*cannot run etcd/);
     m3.conditions.clear();
     expect(await becomeHealthy()).toBe(first);
   }),
