@@ -236,7 +236,7 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
     ...absentees.map(({ name, reason }) => `${name} does not answer, and last said: ${reason}`),
   ];
   const problem = [effect, ...(missing > 0 && absentees.length === 0 ? [] : reasons)].join("; ");
-  // Without the token's reports, new machines in the place of a lost cluster look like founders.
+  // Without the token's reports, the machines that replace a lost cluster look like founders.
   const ifLost =
     members.length === 0
       ? `; if the cluster has run before and its machines are lost, ${commands.recover}`
