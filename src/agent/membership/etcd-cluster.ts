@@ -42,7 +42,7 @@ export class EtcdCluster implements OpenCluster {
   }
 
   async survey(): Promise<Survey> {
-    const { members, record, alarm } = await this.#read(await this.#connect());
+    const { members, record, alarm, term } = await this.#read(await this.#connect());
     const probe = this.#probe;
     const [reach, agents] = await Promise.all([
       Promise.all(members.map((member) => probe.probeMember(member, this.#location.id))),
@@ -61,6 +61,7 @@ export class EtcdCluster implements OpenCluster {
     const traffic = [...counted].filter(([id, { isLeader }]) => !isLeader || id === this.#leaderId);
     return {
       connection: this.#connections,
+      term,
       members,
       record,
       alarm,

@@ -52,11 +52,13 @@ export class MemberLink {
    * Reads the join record, the members and the status. etcd 3.4 has no linearizable member list, so the record comes
    * first: after a linearizable read, the same member's list is up to date.
    */
-  async read(): Promise<Pick<Survey, "members" | "record" | "alarm"> & { readonly leaderId: bigint }> {
+  async read(): Promise<
+    Pick<Survey, "members" | "record" | "alarm" | "term"> & { readonly leaderId: bigint }
+  > {
     const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
     const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
-    const { leader, errors } = await this.call(undefined, Maintenance.Status, {});
-    return { members, record, alarm: getAlarmAdvice(errors), leaderId: leader };
+    const { leader, raftTerm, errors } = await this.call(undefined, Maintenance.Status, {});
+    return { members, record, alarm: getAlarmAdvice(errors), term: raftTerm, leaderId: leader };
   }
 
   /** Returns the key's value, or "" if the key does not exist. */

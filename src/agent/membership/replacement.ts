@@ -197,7 +197,8 @@ export class Replacement {
     this.#seen = undefined;
     const startMs = this.#clock.now();
     const survey = await this.#cluster.survey();
-    const isContinued = previous !== undefined && previous.connection === survey.connection;
+    const isContinued =
+      previous !== undefined && previous.connection === survey.connection && previous.term === survey.term;
     this.#isAddRejected &&= isContinued;
     if (!isContinued) this.#learner = undefined;
     this.#seen = toObservation(isContinued ? previous : undefined, {

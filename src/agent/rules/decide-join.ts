@@ -39,7 +39,13 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
   const duplicate = own.find(
     (each) => isAlive(each) || (sharesUrl(each, self) && isReachable(each.id, seen)),
   );
-  if (duplicate !== undefined) return { type: full, reason: describeDuplicate(duplicate, self, seen) };
+  if (duplicate !== undefined) {
+    // Do not give up while machines that have swapped addresses sort that out: a member that is listed here but runs
+    // elsewhere updates its URL, and a learner, which may be this machine's own, is promoted or removed.
+    const hasMovedAway = sharesUrl(duplicate, self) && !isReachable(duplicate.id, seen);
+    const mayChange = hasMovedAway || duplicate.isLearner;
+    return { type: mayChange ? "wait" : full, reason: describeDuplicate(duplicate, self, seen) };
+  }
 
   const voters = listVoters(seen);
   const size = Math.max(self.size, seen.record?.voters ?? 0);

@@ -22,7 +22,7 @@ import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
 import type { ClusterLocation } from "../ports/network.ts";
-import { hasMoved } from "../rules/decide-restart.ts";
+import { hasMoved, isMovedLearner } from "../rules/decide-restart.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { createWaitLog } from "../support/wait-log.ts";
@@ -217,6 +217,8 @@ class UpkeepRun {
    */
   async #promote({ location, own }: ListedMember): Promise<void> {
     const { machine, askAgent } = this.#context;
+    // A learner that has moved is about to be stopped, so that it can join again. A voter must not be stopped like that.
+    if (isMovedLearner(own, machine.contact)) return;
     const clock = this.#clock;
     const cluster = machine.openMembers(askAgent, this.#signal).openCluster(location);
     const probe = createLearnerProbe(this.#context, formatId(location.id), this.#signal);

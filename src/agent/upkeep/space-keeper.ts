@@ -12,7 +12,7 @@ import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/repl
 import type { Clock } from "../ports/machine.ts";
 import type { Maintenance } from "../ports/maintenance.ts";
 import type { OpenCluster } from "../ports/network.ts";
-import { formatMemberLabel } from "../rules/decide-join.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/decide-join.ts";
 import type { TimedSurvey } from "../rules/liveness.ts";
 import {
   hasLeader,
@@ -259,7 +259,11 @@ export class SpaceKeeper {
   async #checkOthers(cluster: OpenCluster, own: OwnStatus): Promise<readonly OtherMember[]> {
     if (this.#context.isSavingBackup && mustWaitForBackup(own, this.#isFull))
       throw new EnvironmentError("unavailable", "this machine is taking a backup");
-    const { others } = await this.#survey(cluster);
+    const { others, seen } = await this.#survey(cluster);
+    // The others look for this agent's flag at the listed address, and do not wait for it while the database is full.
+    const listed = seen.members.find(({ id }) => id === this.#ports.memberId);
+    if (listed !== undefined && !sharesUrl(listed, own))
+      throw new EnvironmentError("unavailable", "the cluster still lists this member at its former address");
     const reason = findReasonToWait(own, others, this.#isFull);
     if (reason !== undefined) throw new EnvironmentError("unavailable", reason);
     return others;

@@ -229,6 +229,17 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
     const outlook = voters.length > 0 && isBlocked ? `; ${describeOutlook(situation)}` : "";
     return [{ ...addEffect(effect, cause), advice: cause.advice + outlook }, ...others];
   }
+  // With a majority running, nothing is missing for a quorum, and the other machines only wait for these.
+  const idle = voters.filter(({ health }) => health === "no-quorum").map(({ name }) => name);
+  if (voters.length > 0 && idle.length >= getQuorum(voters.length))
+    return [
+      createFinding(
+        "not_formed",
+        `${effect}: ${describeMachines(idle, "is running, but not serving")}`,
+        `if this lasts, ${CHECK_PEERS}; also ${CHECK_MACHINE}, and then ${commands.restart}`,
+        idle,
+      ),
+    ];
   // A founder with a wrong address runs although it does not answer, and only its announcement says why it waits.
   const missing = size - members.length - newcomers.length - absentees.length;
   const reasons = [

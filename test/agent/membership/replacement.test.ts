@@ -8,7 +8,14 @@ const NEWCOMER = { name: "new", peerUrls: ["new"], size: 3 };
 
 /** Member 1 leads, and member 3 does not answer. Time passes only in surveys and sleeps. */
 function createCluster() {
-  const state = { nowMs: 0, connection: 1, heardBytes: 1, removedAtMs: 0, onLock: (): unknown => undefined };
+  const state = {
+    nowMs: 0,
+    connection: 1,
+    term: 2n,
+    heardBytes: 1,
+    removedAtMs: 0,
+    onLock: (): unknown => undefined,
+  };
   let members = [1n, 2n, 3n].map((id) => ({
     id,
     name: `m${id}`,
@@ -30,6 +37,7 @@ function createCluster() {
       ]);
       return {
         connection: state.connection,
+        term: state.term,
         members,
         record: undefined,
         answering: new Set([1n, 2n]),
@@ -54,13 +62,16 @@ function createCluster() {
   return { state, replacement: new Replacement(cluster, { now: () => state.nowMs, sleep }, silentLogger) };
 }
 
-test("silence that was observed through one connection does not count through the next", async () => {
-  const { state, replacement } = createCluster();
-  const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get(3n)?.type;
-  expect([await look(), await look()]).toEqual(["unknown", "silent"]);
-  state.connection++;
-  expect([await look(), await look()]).toEqual(["unknown", "silent"]);
-});
+test.for(["connection", "term"] as const)(
+  "silence that was observed in one %s does not count in the next",
+  async (field) => {
+    const { state, replacement } = createCluster();
+    const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get(3n)?.type;
+    expect([await look(), await look()]).toEqual(["unknown", "silent"]);
+    state[field]++;
+    expect([await look(), await look()]).toEqual(["unknown", "silent"]);
+  },
+);
 
 test.for([10_000, 11_000, 12_000])(
   "a removal takes the whole wait of %i ms, and one survey at each end",

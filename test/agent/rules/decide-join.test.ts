@@ -313,6 +313,12 @@ test("all machines remove the lowest ID among members that are equally dead", ()
   expect(describeDecision(newcomer(), { ...seen, members: seen.members.toReversed() })).toBe("remove m0");
 });
 
+test("a newcomer gives up beside a voter with its name, but waits to see what becomes of a learner", () => {
+  const decide = (learner: number) =>
+    decideJoin(newcomer({ name: "m2" }), observation([ALIVE, ALIVE, ALIVE], learner), false).type;
+  expect([decide(-1), decide(2)]).toEqual(["full", "wait"]);
+});
+
 test("a newcomer says why a member's liveness keeps it out", () => {
   expect(decideJoin(newcomer({ name: "m0" }), observation([ALIVE]), false).reason).toMatch(
     /^member m0 \(0\) answers; it has this machine's name, so choose another --name, or restart the member at url0 /,

@@ -1,6 +1,7 @@
 /** Machines that get each other's addresses, and founders with addresses that the others cannot reach. No operator helps. */
 import { expect, test } from "vitest";
 import { isParked } from "#agent/rules/decide-move.ts";
+import { must } from "#lib/assert.ts";
 import { rotateAddresses, usePrivateAddress } from "./faults.ts";
 import { foundingScenario, scenario } from "./script.ts";
 import type { World } from "./world.ts";
@@ -42,6 +43,25 @@ test(
     world.addHost().moveTo(address).powerOn();
     expect(await becomeHealthy()).toBe(first);
   }),
+);
+
+test.for(["leader", "follower"])("a learner that swaps addresses with the %s joins again", (role) =>
+  scenario(
+    async ({ world, operator, wait, becomeHealthy }, first) => {
+      await operator.leave("m3");
+      const newcomer = world.addHost().powerOn();
+      newcomer.conditions.add("lagging");
+      expect(await world.waitFor(() => newcomer.member !== undefined, 60_000)).toBe(true);
+      await wait(2);
+      const voter = world.hosts.find(
+        ({ member }) => member?.serves && member.isLeader === (role === "leader"),
+      );
+      rotateAddresses([newcomer, must(voter, () => `no ${role}`)]);
+      newcomer.conditions.clear();
+      expect(await becomeHealthy()).toBe(first);
+    },
+    { isSpare: false, rejoin: false },
+  )(),
 );
 
 test.for([2, 3])("a repair of %i rotated addresses goes on after a power cut at each step", (size) =>

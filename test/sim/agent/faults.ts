@@ -233,8 +233,12 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
     addUnfitHost(world, (host) => world.network.closePeerPortOnceAdded(host));
   },
   proxied: causeCondition("proxied"),
-  leave({ world, host, some }) {
+  leave({ world, host, some, later }) {
     const { random } = world;
+    // A removal is most dangerous while another voter is down.
+    const absent = random.chance(300) ? world.hosts.find((each) => each !== host && each.isOn) : undefined;
+    absent?.powerOff();
+    if (absent !== undefined) later(() => absent.powerOn());
     const flags = { force: random.chance(400), machine: random.chance(300) ? host : undefined };
     const leavers = random.chance(300) ? some : [host];
     return Promise.all(leavers.map(({ name }) => new Operator(world, "carol").leave(name, flags)));

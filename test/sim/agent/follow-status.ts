@@ -13,6 +13,7 @@ const REPAIRS: Partial<Record<HealthCode, readonly Condition[]>> = {
   no_quorum: ["hangs", "onlyVotes"],
   member_removed: ["hangs", "onlyVotes"],
   other_cluster: ["hangs", "onlyVotes"],
+  not_formed: ["hangs", "onlyVotes"],
   vacancy: ["hangs", "onlyVotes"],
 };
 

@@ -39,6 +39,11 @@ test.for<[string, Partial<MemberFacts>[], Partial<ClusterFacts>?]>([
   ["healthy, spare_failed m4", [HEALTHY], { newcomers: [{ name: "m4", ...BAD_FLAG }] }],
   ["degraded, alarm_corrupt m2", [HEALTHY, HEALTHY], { alarms: [{ member: "a2", type: "CORRUPT" }] }],
   ["forming, not_formed", [], { isForming: true, size: 3 }],
+  [
+    "forming, not_formed m1",
+    [HUNG],
+    { isForming: true, size: 3, newcomers: [{ name: "m2" }, { name: "m3" }] },
+  ],
   ["forming, member_failed m1 m2", [BAD_FLAG, BAD_FLAG], { isForming: true }],
 ])("each cause is one finding: %s (case %#)", ([expected, members, more]) => {
   expect(summarize(judge(members, more))).toBe(expected);

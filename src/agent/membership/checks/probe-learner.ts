@@ -29,9 +29,11 @@ export function createLearnerProbe(
     ]);
     signal.throwIfAborted();
     const calls = answers.filter((answer) => answer !== undefined);
+    // This machine answers at the address of a learner that it has swapped places with, so that learner only seems reachable.
+    const isDisplaced = status === undefined && sharesUrl(learner, machine.contact);
     return {
       calls: calls.length > 0 ? calls : readProbes(learner, voters, seen),
-      position: status && (status.member ?? {}),
+      position: isDisplaced ? {} : status && (status.member ?? {}),
     };
   };
 }
