@@ -9,7 +9,7 @@ export interface Survey {
   /** The number of the connection that the survey used. Evidence from different connections is not compared. */
   readonly connection?: number;
   /** Raft's term. If it has changed since the last survey, the quorum may have been lost in between. */
-  readonly term?: bigint | undefined;
+  readonly term?: number | undefined;
   /** From a linearizable read, which also proves a quorum. */
   readonly members: readonly Member[];
   readonly record: JoinRecord | undefined;

@@ -1,4 +1,6 @@
 /** The status that an agent reads from its own member. */
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
@@ -151,6 +153,20 @@ test("an expired certificate is named, and does not look like a lost quorum", as
   const { fault } = await awaitStatus(settings, { role: "unknown" });
   expect(fault?.problem).toContain(`${certFile} expired`);
   expect(await openProbe(settings)()).toBeUndefined();
+});
+
+test("a node that answers with 503 while its start fails is starting, and has no fault of its own", async (context) => {
+  const [lab, server] = openLab(context, quorateNode);
+  const { settings, start, clientUrl } = await planMember(lab, server, "a", "http");
+  const member = start();
+  await member.waitForOutput(READY);
+  await member.stop();
+  const failing = createServer((_, response) => response.writeHead(503).end());
+  await once(failing.listen(Number(new URL(clientUrl).port), "127.0.0.1"), "listening");
+  lab.onClose(() => failing.close().closeAllConnections());
+  const asked = once(failing, "request");
+  expect(await readMemberStatus(settings, signal)).toMatchObject({ role: "starting", fault: undefined });
+  await asked;
 });
 
 test("a member with a separate HTTP port is read there, with its own certificate", async (context) => {

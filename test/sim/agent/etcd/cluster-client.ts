@@ -64,7 +64,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       const versions = { voters, isDowngrading: false };
       const alarm = describeAlarm(leader);
       return {
-        term: BigInt(leader.data.term),
+        term: leader.data.term,
         members,
         record: last.record,
         alarm,
