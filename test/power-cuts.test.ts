@@ -5,19 +5,19 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import workerThreads from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { readDatabases } from "#etcd/data-dir/read-databases.ts";
+import { getGenerationPath } from "#etcd/storage/generations.ts";
+import { convertBbolt } from "#etcd/storage/import-bbolt.ts";
+import { openBackend } from "#etcd/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
+import { configureWriter, createFile, openFile } from "#etcd/storage/sqlite-file.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { readDatabases } from "#node/member/data/read-databases.ts";
-import { getGenerationPath } from "#node/storage/generations.ts";
-import { convertBbolt } from "#node/storage/import-bbolt.ts";
-import { openBackend } from "#node/storage/open-backend.ts";
-import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
-import { configureWriter, createFile, openFile } from "#node/storage/sqlite-file.ts";
-import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
 import { expectDurable } from "#test/support/power-cuts/expect-durable.ts";
 import { openModelDisk } from "#test/support/power-cuts/model-disk.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { fill, writeBbolt } from "./etcd/storage/support/files.ts";
 
 // A separate log takes the same steps as a log in its default place, and a few more.
 describeDurableFiles((_context, loss) => openModelDisk(loss), ["log/wal"]);

@@ -4,7 +4,11 @@
  */
 
 import { Registry } from "@prometheus-io/client";
+import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { type AuthTokens, openAuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import { loadSqlite } from "#etcd/storage/sqlite-file.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -25,7 +29,6 @@ import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { HeldRequests } from "./held-requests.ts";
-import { hasMemberData } from "./member/data/has-member-data.ts";
 import type { StopReason } from "./member/engine.ts";
 import {
   openClientListeners,
@@ -36,11 +39,8 @@ import {
 import { createNodeMetrics, registerFeatureMetrics } from "./member/node-metrics.ts";
 import { hasNoCertificate, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
-import { getVersionRange } from "./membership/presented-version.ts";
 import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
-import { type AuthTokens, openAuthTokens } from "./state/auth/auth-tokens.ts";
-import { loadSqlite } from "./storage/sqlite-file.ts";
 import { withDiscoveryDomain } from "./with-discovery-domain.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
@@ -192,7 +192,7 @@ class MemberLifecycle {
   /** @throws UsageError, EnvironmentError */
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
-    const logger = this.#log.logger.named("node/state/auth");
+    const logger = this.#log.logger.named("etcd/state/auth");
     return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(msg, fields));
   }
 

@@ -19,8 +19,8 @@ const AT_START = [
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
   "src/etcd/config/node-file.ts",
-  "src/node/state/auth/bcrypt.ts",
-  "src/node/state/auth/jwt-tokens.ts",
+  "src/etcd/state/auth/bcrypt.ts",
+  "src/etcd/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/jobs/job-table.ts",
   "src/agent/backup/open-destination.ts",

@@ -1,6 +1,5 @@
 /** An in-memory backend for simulations and tests. It never fails. */
-import { assert } from "#lib/assert.ts";
-import type { EnvironmentError } from "#lib/errors.ts";
+
 import {
   type Backend,
   type BackendBucket,
@@ -10,12 +9,14 @@ import {
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
-} from "#node/storage/backend.ts";
-import { buildBboltFile } from "#node/storage/bbolt-contents.ts";
-import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#node/storage/consistent-index.ts";
-import type { BackendContents, RevisionSize } from "#node/storage/contents.ts";
-import { computeBackendHash, computeKvHash } from "#node/storage/hashes.ts";
-import { compareRevisions, encodeUint64 } from "#node/storage/revision-key.ts";
+} from "#etcd/storage/backend.ts";
+import { buildBboltFile } from "#etcd/storage/bbolt-contents.ts";
+import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#etcd/storage/consistent-index.ts";
+import type { BackendContents, RevisionSize } from "#etcd/storage/contents.ts";
+import { computeBackendHash, computeKvHash } from "#etcd/storage/hashes.ts";
+import { compareRevisions, encodeUint64 } from "#etcd/storage/revision-key.ts";
+import { assert } from "#lib/assert.ts";
+import type { EnvironmentError } from "#lib/errors.ts";
 
 /** The assumed overhead of an item in a file, besides its key and value. */
 const ITEM_BYTES = 16;

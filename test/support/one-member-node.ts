@@ -4,10 +4,10 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
+import { applyRequest } from "#etcd/state/v2store/apply.ts";
+import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import { type NodePort, type RaftStatus } from "#node/api/v2/node-port.ts";
 import { ApiError } from "#node/replica/api-error.ts";
-import { applyRequest } from "#node/state/v2store/apply.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
 
 export interface OneMemberNode extends NodePort {
   members: Member[];

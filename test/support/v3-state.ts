@@ -1,9 +1,9 @@
 /** In-memory v3 state machines for tests. */
 
+import type { LessorOptions } from "#etcd/state/lease/lessor.ts";
+import { V3Machine, type V3Options } from "#etcd/state/v3-machine.ts";
+import { type Backend, BUCKETS } from "#etcd/storage/backend.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { LessorOptions } from "#node/state/lease/lessor.ts";
-import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
-import { type Backend, BUCKETS } from "#node/storage/backend.ts";
 import { MemoryBackend } from "./memory-backend.ts";
 
 const NO_CHECKPOINTS = { checkpointMs: undefined, isCheckpointKept: false };

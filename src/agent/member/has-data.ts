@@ -1,7 +1,7 @@
 /** Quick checks of a data directory, for a member without a join URL. */
 import { existsSync, readdirSync } from "node:fs";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
 import type { MemberSettings } from "./agent-settings.ts";
 
 type Folders = Pick<MemberSettings, "dataDir" | "walDir">;

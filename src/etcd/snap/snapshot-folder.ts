@@ -15,7 +15,7 @@ import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 
 const SNAPSHOT_SUFFIX = ".snap";
 const DATABASE_SUFFIX = ".snap.db";
-/** A received database in our format, ready to be installed (`src/node/storage/open-backend.ts`). */
+/** A received database in our format, ready to be installed (`src/etcd/storage/open-backend.ts`). */
 const PREPARED_SUFFIX = ".snap.sqlite";
 /** The prefix of the files that etcd leaves behind after an interrupted defragmentation. */
 const DEFRAG_PREFIX = "db.tmp";

@@ -5,12 +5,12 @@
 
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { hashPasswordAsync, verifyPassword } from "#etcd/state/auth/bcrypt.ts";
 import { must } from "#lib/assert.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import { ApiError } from "../replica/api-error.ts";
-import { hashPasswordAsync, verifyPassword } from "../state/auth/bcrypt.ts";
 
 /**
  * The limit on queued hash operations. When it is reached, only an address with nothing queued may add an operation.

@@ -12,6 +12,7 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#client/registration/token-protocol.ts";
+import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
@@ -22,7 +23,6 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
-import { getNewestSupportedVersion } from "../membership/presented-version.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { joinExisting } from "./join-existing.ts";

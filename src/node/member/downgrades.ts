@@ -4,13 +4,13 @@
  * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
+import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd/cluster/version.ts";
+import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradePort } from "../api/v3/node-port.ts";
-import { formatVersion, parseVersion, toMinorVersion, type Version } from "../membership/version.ts";
-import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 

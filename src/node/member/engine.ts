@@ -4,9 +4,15 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { versionTooLowError } from "#etcd/cluster/version.ts";
 import type { V3Config } from "#etcd/config/v3-config.ts";
 import type { Member } from "#etcd/members/member.ts";
 import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import type { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
@@ -23,7 +29,6 @@ import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { V3NodePort } from "../api/v3/node-port.ts";
 import { withRpcErrors } from "../api/v3/with-rpc-errors.ts";
-import { versionTooLowError } from "../membership/version.ts";
 import type { PeerStats } from "../peer/stats.ts";
 import { type PeerTransport } from "../peer/transport.ts";
 import { ApiError } from "../replica/api-error.ts";
@@ -31,11 +36,6 @@ import type { DiskWrite, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Now } from "../replica/replica-options.ts";
 import { getRequestTimeoutMs } from "../replica/requests.ts";
-import type { AuthCaller } from "../state/auth/caller.ts";
-import type { WatchHub } from "../state/mvcc/watch-hub.ts";
-import type { Event } from "../state/v2store/event.ts";
-import type { V2Error } from "../state/v2store/v2-error.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 import { AppliedWaits } from "./applied-waits.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 import { BackendMaintenance } from "./maintenance/backend-maintenance.ts";

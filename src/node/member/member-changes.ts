@@ -3,6 +3,14 @@
  * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type ClusterHealth,
+  checkAdd,
+  checkPromote,
+  checkRemove,
+  lacksQuorum,
+} from "#etcd/cluster/reconfig-check.ts";
+import { CHECK_REJECTIONS, type CheckRejection } from "#etcd/cluster/rejection.ts";
 import { createAddedMember } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
@@ -12,14 +20,6 @@ import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterPort } from "../api/v3/node-port.ts";
-import {
-  type ClusterHealth,
-  checkAdd,
-  checkPromote,
-  checkRemove,
-  lacksQuorum,
-} from "../membership/reconfig-check.ts";
-import { CHECK_REJECTIONS, type CheckRejection } from "../membership/rejection.ts";
 import type { PromoteResult } from "../peer/ports.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";

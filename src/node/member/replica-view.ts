@@ -1,9 +1,9 @@
 /** A live, read-only view of a replica. The ports of both client APIs build on it. */
 
 import type { Member } from "#etcd/members/member.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { ApiMemberStatus } from "../api/api-member-status.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 
 export class ReplicaView implements ApiMemberStatus {
   readonly replica: Replica;

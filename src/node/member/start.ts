@@ -2,15 +2,15 @@
 import { randomInt } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import type { Registry } from "@prometheus-io/client";
+import { readMembers } from "#etcd/cluster/member-buckets.ts";
+import { getHeaderVersion, getVersionRange } from "#etcd/cluster/presented-version.ts";
+import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import type { NodePort } from "../api/v2/node-port.ts";
 import type { V3Ports } from "../api/v3/node-port.ts";
-import { getHeaderVersion, getVersionRange } from "../membership/presented-version.ts";
 import type { PeerSink } from "../peer/ports.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { PeerTransport } from "../peer/transport.ts";
-import { readMembers } from "../replica/member-buckets.ts";
 import { Replica } from "../replica/replica.ts";
-import type { AuthTokens } from "../state/auth/auth-tokens.ts";
 import { BackgroundTasks } from "./background-tasks.ts";
 import { createRaftLogger } from "./create-raft-logger.ts";
 import { buildV3Options } from "./data/databases.ts";

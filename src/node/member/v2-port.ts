@@ -1,13 +1,13 @@
 /** Implements the v2 API's port: etcd's v2 statistics, and the checks that only v2 requests need. */
 
 import type { Member } from "#etcd/members/member.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { type NodePort, type RaftStatus } from "../api/v2/node-port.ts";
 import { ApiError } from "../replica/api-error.ts";
-import type { Event } from "../state/v2store/event.ts";
-import type { TreeStore } from "../state/v2store/tree-store.ts";
-import type { V2Error } from "../state/v2store/v2-error.ts";
 import type { Engine } from "./engine.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { ReplicaView } from "./replica-view.ts";

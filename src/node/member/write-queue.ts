@@ -4,10 +4,10 @@
  */
 
 import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
 import type { Snapshot } from "#raft/message.ts";
 import type { DiskWrite } from "../replica/effects.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 
 export interface WriteListener {
   /** Called in write order. @param v3 The state from the received database, if the write has a snapshot. */

@@ -3,13 +3,13 @@
  * `server/etcdserver/cluster_util.go`.
  */
 
+import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd/cluster/rejection.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { parseMembers } from "#etcd/members/member-json.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "../membership/rejection.ts";
 import type { PromoteResult } from "./ports.ts";
 
 /** The time limits for fetching a member's version and the member list. */

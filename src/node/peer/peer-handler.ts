@@ -1,11 +1,11 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { renderMembers } from "#etcd/members/member-json.ts";
 import { ETCD_VERSION, isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
-import { getStorageVersion } from "../membership/presented-version.ts";
 import { NODE_HEADER, PROMOTE_REJECTIONS } from "./cluster-http.ts";
 import { HASH_KV_PATH, handleHashKv } from "./hash-http.ts";
 import {

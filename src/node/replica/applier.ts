@@ -3,7 +3,25 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
+import {
+  storeConfState,
+  storeDowngrade,
+  storeMember,
+  storeRemoval,
+  storeVersion,
+} from "#etcd/cluster/member-buckets.ts";
+import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
+import type { ChangeOutcome } from "#etcd/cluster/raft-cluster.ts";
+import { CHANGE_REJECTIONS } from "#etcd/cluster/rejection.ts";
+import { attributesKey, VERSION_KEY } from "#etcd/cluster/store-keys.ts";
+import { isBelowCluster } from "#etcd/cluster/version.ts";
 import { renderAttributes } from "#etcd/members/member-json.ts";
+import type { MembershipCommand } from "#etcd/state/command.ts";
+import { applyRequest } from "#etcd/state/v2store/apply.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import type { Nanoseconds } from "#etcd/state/v2store/tree-store.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
@@ -11,20 +29,8 @@ import { hex } from "#raft/describe.ts";
 import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
-import { getStorageVersion } from "../membership/presented-version.ts";
-import type { ChangeOutcome } from "../membership/raft-cluster.ts";
-import { CHANGE_REJECTIONS } from "../membership/rejection.ts";
-import { attributesKey, VERSION_KEY } from "../membership/store-keys.ts";
-import { isBelowCluster } from "../membership/version.ts";
-import type { MembershipCommand } from "../state/command.ts";
-import { applyRequest } from "../state/v2store/apply.ts";
-import type { Event } from "../state/v2store/event.ts";
-import type { Nanoseconds } from "../state/v2store/tree-store.ts";
-import { V2Error } from "../state/v2store/v2-error.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 import type { RequestOutcome } from "./effects.ts";
 import type { LeaderTasks } from "./leader-tasks.ts";
-import { storeConfState, storeDowngrade, storeMember, storeRemoval, storeVersion } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
 import { V3Applier } from "./v3-applier.ts";

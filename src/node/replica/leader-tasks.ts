@@ -4,13 +4,13 @@
  * `server/lease/lessor.go` (runLoop).
  */
 
+import { VERSION_KEY } from "#etcd/cluster/store-keys.ts";
+import { decideVersion } from "#etcd/cluster/version.ts";
 import type { Member } from "#etcd/members/member.ts";
+import { ROOT_NAME } from "#etcd/state/auth/caller.ts";
+import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
 import type { NodeId } from "#raft/message.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
-import { VERSION_KEY } from "../membership/store-keys.ts";
-import { decideVersion } from "../membership/version.ts";
-import { ROOT_NAME } from "../state/auth/caller.ts";
-import { mayHaveOldMembers } from "../state/old-members.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { Now } from "./replica-options.ts";
 

@@ -3,12 +3,12 @@
  * write. Pure.
  */
 
+import { choosePresentedVersion } from "#etcd/cluster/presented-version.ts";
+import type { ReplicatedState } from "#etcd/cluster/replicated-state.ts";
 import type { Entry, NodeId } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { choosePresentedVersion } from "../membership/presented-version.ts";
 import { findLastFatalEntry } from "./fatal-entry.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
-import type { ReplicatedState } from "./replicated-state.ts";
 
 export class MemberVersions {
   /** The server version of each peer that has connected. */

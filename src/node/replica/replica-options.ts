@@ -1,11 +1,11 @@
 /** A replica's settings and initial state. Pure. */
 
+import type { VersionRange } from "#etcd/cluster/presented-version.ts";
 import type { Attributes, Member } from "#etcd/members/member.ts";
+import type { Nanoseconds } from "#etcd/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Entry, HardState, NodeId, Snapshot } from "#raft/message.ts";
 import type { RaftLogger } from "#raft/raft-logger.ts";
-import type { VersionRange } from "../membership/presented-version.ts";
-import type { Nanoseconds } from "../state/v2store/tree-store.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 
 export interface Now {
   /** The monotonic clock (`performance.now()`), for timeouts. */

@@ -9,6 +9,11 @@
  * snapshot never exceeds the stored commit index, provided that its WAL mark follows the earlier writes.
  */
 
+import type { Downgrade } from "#etcd/cluster/member-buckets.ts";
+import type { RaftCluster } from "#etcd/cluster/raft-cluster.ts";
+import { parseSnapshotMembership, ReplicatedState } from "#etcd/cluster/replicated-state.ts";
+import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { hex } from "#raft/describe.ts";
@@ -24,23 +29,18 @@ import {
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready, SoftState } from "#raft/ready.ts";
 import type { Status } from "#raft/status.ts";
-import type { RaftCluster } from "../membership/raft-cluster.ts";
-import type { TreeStore } from "../state/v2store/tree-store.ts";
-import type { V3Machine } from "../state/v3-machine.ts";
 import { Applier } from "./applier.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import type { DiskWrite, Effect, RequestOutcome } from "./effects.ts";
 import { findLastFatalEntry } from "./fatal-entry.ts";
 import { LeaderTasks } from "./leader-tasks.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
-import type { Downgrade } from "./member-buckets.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { PendingRequests } from "./pending-requests.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import { ReplicaLog } from "./replica-log.ts";
 import type { Now, ReplicaOptions, ReplicaSettings } from "./replica-options.ts";
-import { parseSnapshotMembership, ReplicatedState } from "./replicated-state.ts";
 import { RequestIds } from "./request-ids.ts";
 import { getRequestTimeoutMs, Requests } from "./requests.ts";
 import { SelfAnnouncement } from "./self-announcement.ts";

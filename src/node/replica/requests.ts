@@ -1,5 +1,6 @@
 /** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import {
@@ -11,7 +12,6 @@ import type { Request } from "#wire/proto/request.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
-import type { AuthCaller } from "../state/auth/caller.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 import type { EffectQueue } from "./effect-queue.ts";
 import type { RequestOutcome } from "./effects.ts";

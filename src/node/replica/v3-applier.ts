@@ -4,18 +4,18 @@
  * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
+import { repairMembers, storeConfState, wasEverMember } from "#etcd/cluster/member-buckets.ts";
+import { getOperationName, isMembership, type MembershipCommand, toV3Command } from "#etcd/state/command.ts";
+import type { Milliseconds } from "#etcd/state/lease/lease.ts";
+import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
 import type { Entry } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Responses } from "#wire/proto/v3-requests.ts";
-import { getOperationName, isMembership, type MembershipCommand, toV3Command } from "../state/command.ts";
-import type { Milliseconds } from "../state/lease/lease.ts";
-import { mayHaveOldMembers } from "../state/old-members.ts";
-import type { Backend } from "../storage/backend.ts";
 import type { RequestOutcome } from "./effects.ts";
-import { repairMembers, storeConfState, wasEverMember } from "./member-buckets.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 export class V3Applier {

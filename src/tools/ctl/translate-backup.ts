@@ -6,12 +6,12 @@
 
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "#etcd/bbolt/writer.ts";
+import { RaftCluster } from "#etcd/cluster/raft-cluster.ts";
+import { MEMBERS_KEY, parseAttributesKey, REMOVED_KEY } from "#etcd/cluster/store-keys.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
+import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { RaftCluster } from "#node/membership/raft-cluster.ts";
-import { MEMBERS_KEY, parseAttributesKey, REMOVED_KEY } from "#node/membership/store-keys.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";

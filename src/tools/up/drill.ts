@@ -14,6 +14,7 @@ import { findBackup } from "#agent/rules/choose-source.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery-request.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { restoreMember } from "#etcd/data-dir/restore-member.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import {
   EnvironmentError,
@@ -24,7 +25,6 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { restoreMember } from "#node/member/data/restore-member.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { CertificateAccess } from "./certificate-access.ts";
 import type { ClusterFolder } from "./folder.ts";

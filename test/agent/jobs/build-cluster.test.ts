@@ -12,8 +12,8 @@ import {
   buildRange,
   buildTxn,
   putOp,
-} from "#test/node/state/mvcc/support/requests.ts";
-import { loadSnapshot } from "#test/node/state/support/v3-model.ts";
+} from "#test/etcd/state/mvcc/support/requests.ts";
+import { loadSnapshot } from "#test/etcd/state/support/v3-model.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";

@@ -10,7 +10,7 @@ import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { createWal, walExists } from "#etcd/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./stored-machine.ts";
 

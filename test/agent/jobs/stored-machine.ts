@@ -10,7 +10,7 @@ import { must } from "#lib/assert.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { applyEntry, type Request, takeSnapshot } from "#test/node/state/support/v3-model.ts";
+import { applyEntry, type Request, takeSnapshot } from "#test/etcd/state/support/v3-model.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";

@@ -12,7 +12,7 @@ import {
   buildRange,
   buildTxn,
   putOp,
-} from "#test/node/state/mvcc/support/requests.ts";
+} from "#test/etcd/state/mvcc/support/requests.ts";
 import { etcd34, etcd35, etcd36, etcd37, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   etcdctl,

@@ -3,7 +3,7 @@ import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { decodeSnapFile, encodeSnapFile } from "#etcd/snap/snap-file.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
+import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import { ETCDS } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";

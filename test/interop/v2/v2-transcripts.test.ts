@@ -1,12 +1,12 @@
 /**
- * Checks the transcripts in `test/node/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
+ * Checks the transcripts in `test/etcd/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
  * again.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
-import { LiveStore } from "#test/node/state/v2store/support/live.ts";
-import { TRANSCRIPTS } from "#test/node/state/v2store/support/transcript-files.ts";
+import { LiveStore } from "#test/etcd/state/v2store/support/live.ts";
+import { TRANSCRIPTS } from "#test/etcd/state/v2store/support/transcript-files.ts";
 import { parseScript, runScript } from "#test/raft/support/datadriven.ts";
 import { etcd34 } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";

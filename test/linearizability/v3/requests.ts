@@ -1,8 +1,8 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
 
+import type { OpenRange } from "#etcd/state/mvcc/range.ts";
 import { must } from "#lib/assert.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { OpenRange } from "#node/state/mvcc/range.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
   CompareTarget,

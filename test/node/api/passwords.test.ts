@@ -1,9 +1,9 @@
 /** Password hashes: compatibility with etcd's, caching, and the limits on concurrent checks. */
 
 import { expect, test } from "vitest";
+import { DEFAULT_COST } from "#etcd/state/auth/bcrypt.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { Passwords } from "#node/api/passwords.ts";
-import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { openPasswords } from "./support/passwords.ts";
 
 /** The hash of `b`, made by etcd 3.4.23. */

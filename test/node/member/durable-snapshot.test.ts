@@ -1,8 +1,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { SqliteBackend } from "#node/storage/sqlite-backend.ts";
 import { Lab, newCluster, write } from "./running.ts";
 
 test("a member stops without a snapshot if its database cannot be synced, because it still needs its whole log", async () => {

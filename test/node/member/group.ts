@@ -4,11 +4,11 @@
 
 import { buildFoundingEntries, foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { ReplicaOptions, StoredState } from "#node/replica/replica-options.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE, type Entry, type Message, type Snapshot } from "#raft/message.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";

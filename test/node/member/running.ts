@@ -9,11 +9,11 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
+import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { createNodeMetrics } from "#node/member/node-metrics.ts";
 import { type RunningNode, startNode } from "#node/member/start.ts";
-import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
-import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { put } from "./group.ts";
 

@@ -2,12 +2,12 @@
 import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { readMembers } from "#etcd/cluster/member-buckets.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { readMembers } from "#node/replica/member-buckets.ts";
-import { buildTxn, putOp } from "../state/mvcc/support/requests.ts";
+import { buildTxn, putOp } from "#test/etcd/state/mvcc/support/requests.ts";
 import {
   failIfBootstrapped,
   joinCluster,

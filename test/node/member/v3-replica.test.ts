@@ -3,14 +3,14 @@
  * them responds.
  */
 import { expect, test } from "vitest";
+import { readMembers } from "#etcd/cluster/member-buckets.ts";
 import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
+import { readConsistentIndex } from "#etcd/storage/consistent-index.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
-import { readMembers } from "#node/replica/member-buckets.ts";
-import type { Backend } from "#node/storage/backend.ts";
-import { readConsistentIndex } from "#node/storage/consistent-index.ts";
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

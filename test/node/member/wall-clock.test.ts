@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { JwtTokens } from "#etcd/state/auth/jwt-tokens.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { JwtTokens } from "#node/state/auth/jwt-tokens.ts";
 import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -1,8 +1,8 @@
 /** The order of writes, with a WAL and a snapshot folder whose completion the test controls. */
 import { describe, expect, test } from "vitest";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { NO_BYTES, type Snapshot } from "#raft/message.ts";
 import { openV3 } from "#test/support/v3-state.ts";

@@ -1,13 +1,13 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
+import { choosePresentedVersion, getVersionRange } from "#etcd/cluster/presented-version.ts";
+import type { ReplicatedState } from "#etcd/cluster/replicated-state.ts";
+import { decideVersion } from "#etcd/cluster/version.ts";
 import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { choosePresentedVersion, getVersionRange } from "#node/membership/presented-version.ts";
-import { decideVersion } from "#node/membership/version.ts";
 import { MemberVersions } from "#node/replica/member-versions.ts";
 import type { ReplicaSettings } from "#node/replica/replica-options.ts";
-import type { ReplicatedState } from "#node/replica/replicated-state.ts";
 import { EntryType } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { must } from "#lib/assert.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
-import type { Event } from "#node/state/v2store/event.ts";
-import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { EntryType, MessageType, NO_BYTES, proposal, raftMessage } from "#raft/message.ts";
 import { EMPTY, Group, NO_REQUEST, type Node, put } from "../member/group.ts";
 

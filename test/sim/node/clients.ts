@@ -3,10 +3,10 @@
 import { createAddedMember } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { unreachable } from "#lib/assert.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
-import type { Event } from "#node/state/v2store/event.ts";
-import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import type { Operation } from "#test/linearizability/history.ts";
 import type { Call, Outcome as Heard } from "#test/linearizability/register.ts";

@@ -5,11 +5,11 @@
 
 import { buildFoundingEntries } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/replica/effects.ts";
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "#raft/message.ts";
 import { describeMessage } from "#test/raft/support/script-text.ts";
 import { SILENT } from "#test/raft/support/silent-logger.ts";

@@ -3,11 +3,11 @@
  * first node to apply a change records it, and all others must agree.
  */
 
+import { type Watch, type WatchBatch, WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import { computeKvHash } from "#etcd/storage/hashes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { RequestOutcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
-import { type Watch, type WatchBatch, WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import { computeKvHash } from "#node/storage/hashes.ts";
 import { drawCall, FOLDERS, getRangeEnd, isRead } from "#test/linearizability/v3/calls.ts";
 import {
   checkOperations,

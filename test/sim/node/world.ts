@@ -6,8 +6,8 @@
 import { join } from "node:path";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 import { type Message, MessageType, type NodeId } from "#raft/message.ts";
 import { checkHistory } from "#test/linearizability/history.ts";
 import { describeMessage } from "#test/raft/support/script-text.ts";

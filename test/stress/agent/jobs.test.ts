@@ -18,7 +18,7 @@ import {
   RUNNING,
   storeMember,
 } from "#test/agent/jobs/stored-machine.ts";
-import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";

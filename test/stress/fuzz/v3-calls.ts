@@ -5,12 +5,12 @@
 
 import { deepStrictEqual } from "node:assert";
 import { Registry } from "@prometheus-io/client";
+import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api } from "#node/api/v3/api.ts";
 import { formatMessageJson } from "#node/api/v3/gateway/message-json.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
 import { TestCall, TestStream } from "#test/node/api/v3/support/calls.ts";
 import { failIfBootstrapped, Lab, newCluster } from "#test/node/member/running.ts";
 import { Random } from "#test/sim/random.ts";

@@ -9,17 +9,17 @@ import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { restoreMember } from "#etcd/data-dir/restore-member.ts";
+import { defragmentFile } from "#etcd/storage/defragment-file.ts";
+import { exportForEtcd, exportSnapshot } from "#etcd/storage/export-backend.ts";
+import { findNewestGeneration, getGenerationPath, removeGeneration } from "#etcd/storage/generations.ts";
+import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
-import { restoreMember } from "#node/member/data/restore-member.ts";
-import { defragmentFile } from "#node/storage/defragment-file.ts";
-import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
-import { findNewestGeneration, getGenerationPath, removeGeneration } from "#node/storage/generations.ts";
-import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
-import { buildDelete, buildPut, buildTxn, putOp } from "#test/node/state/mvcc/support/requests.ts";
+import { buildDelete, buildPut, buildTxn, putOp } from "#test/etcd/state/mvcc/support/requests.ts";
 import {
   drawWrites,
   loadSnapshot,
@@ -27,7 +27,7 @@ import {
   readState,
   takeSnapshot,
   type V3State,
-} from "#test/node/state/support/v3-model.ts";
+} from "#test/etcd/state/support/v3-model.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";
@@ -45,8 +45,8 @@ vi.mock("#agent/jobs/run-job.ts", async (original) => ({
   runJob: (_name: "buildCluster", input: BuildInput) => buildCluster(input),
 }));
 // The check of a received file needs a child process, which an upgraded node does not start.
-vi.mock("#node/storage/transfer/check-received.ts", async (original) => {
-  const { findDefect } = await original<typeof import("#node/storage/transfer/check-received.ts")>();
+vi.mock("#etcd/storage/transfer/check-received.ts", async (original) => {
+  const { findDefect } = await original<typeof import("#etcd/storage/transfer/check-received.ts")>();
   const checkReceived: (file: Parameters<typeof findDefect>[0]) => Promise<void> = (file) =>
     Promise.resolve(expect(findDefect(file)).toBeUndefined());
   return { checkReceived };

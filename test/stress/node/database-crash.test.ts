@@ -4,15 +4,15 @@ import { once } from "node:events";
 import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { openBackend } from "#etcd/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { openBackend } from "#node/storage/open-backend.ts";
-import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
-import { createSnapFolder, fill } from "#test/node/storage/support/files.ts";
-import { write } from "#test/node/storage/support/key-values.ts";
-import { findWindowViolation } from "#test/node/storage/support/window.ts";
+import { createSnapFolder, fill } from "#test/etcd/storage/support/files.ts";
+import { write } from "#test/etcd/storage/support/key-values.ts";
+import { findWindowViolation } from "#test/etcd/storage/support/window.ts";
 
-const PROGRAM = join(import.meta.dirname, "../../node/storage/support/window-program.ts");
+const PROGRAM = join(import.meta.dirname, "#test/etcd/storage/support/window-program.ts");
 const KILLS = 6;
 
 const open = (folder: string): Promise<SqliteBackend> =>

@@ -6,19 +6,19 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
+import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import { importBbolt } from "#etcd/storage/import-bbolt.ts";
 import { openWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
 import { type MemberData, openData } from "#node/member/data/open-data.ts";
 import { saveReceived } from "#node/member/data/save-received.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
 import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
-import { importBbolt } from "#node/storage/import-bbolt.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import {
@@ -28,7 +28,7 @@ import {
   takeSnapshot,
   V3Model,
   type V3State,
-} from "#test/node/state/support/v3-model.ts";
+} from "#test/etcd/state/support/v3-model.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { copyBackend, openV3, V3_OPTIONS } from "#test/support/v3-state.ts";

@@ -6,11 +6,11 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
+import { exportForEtcd } from "#etcd/storage/export-backend.ts";
+import { removeGeneration } from "#etcd/storage/generations.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { exportForEtcd } from "#node/storage/export-backend.ts";
-import { removeGeneration } from "#node/storage/generations.ts";
-import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
-import { type Request, readState, type V3State } from "#test/node/state/support/v3-model.ts";
+import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
+import { type Request, readState, type V3State } from "#test/etcd/state/support/v3-model.ts";
 import { readMember, StoredMember } from "#test/stress/node/stored-member.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { expectDurable, LOSSES, type PowerCutDisk } from "#test/support/power-cuts/expect-durable.ts";
@@ -19,7 +19,7 @@ import { openExt4Disk } from "./ext4-disk.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 // This check only reads, and does not run after an upgrade, which the tests below pretend in order to avoid threads.
-vi.mock("#node/storage/transfer/check-received.ts", () => ({ checkReceived: () => Promise.resolve() }));
+vi.mock("#etcd/storage/transfer/check-received.ts", () => ({ checkReceived: () => Promise.resolve() }));
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
 vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),

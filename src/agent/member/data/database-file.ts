@@ -2,10 +2,10 @@
 
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { readBbolt } from "#etcd/bbolt/reader.ts";
+import type { BackendBucket, StoredRevision } from "#etcd/storage/backend.ts";
+import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
+import { type FileContents, readSqlite } from "#etcd/storage/sqlite-file.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
-import type { BackendBucket, StoredRevision } from "#node/storage/backend.ts";
-import { decodeRevisionKey } from "#node/storage/revision-key.ts";
-import { type FileContents, readSqlite } from "#node/storage/sqlite-file.ts";
 
 export interface DatabaseFile {
   get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;

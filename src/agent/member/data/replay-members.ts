@@ -1,14 +1,14 @@
 /** Works out a cluster's members and version after every entry of one member's log, committed or not. */
 import { existsSync, readFileSync } from "node:fs";
 import type { StoredData } from "#agent/rules/machine-status.ts";
+import { RaftCluster } from "#etcd/cluster/raft-cluster.ts";
+import { parseSnapshotMembership } from "#etcd/cluster/replicated-state.ts";
+import { attributesKey, VERSION_KEY } from "#etcd/cluster/store-keys.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, renderAttributes } from "#etcd/members/member-json.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
+import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
-import { RaftCluster } from "#node/membership/raft-cluster.ts";
-import { attributesKey, VERSION_KEY } from "#node/membership/store-keys.ts";
-import { parseSnapshotMembership } from "#node/replica/replicated-state.ts";
-import { TreeStore } from "#node/state/v2store/tree-store.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";

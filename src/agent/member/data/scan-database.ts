@@ -1,11 +1,11 @@
 /** Reads every item of a database, which proves that its structure is intact. */
 import { LEFT_KEY, parseLeft } from "#agent/rules/join-record.ts";
+import { BUCKETS } from "#etcd/storage/backend.ts";
+import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";
+import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { BUCKETS } from "#node/storage/backend.ts";
-import { readFileConsistentIndex } from "#node/storage/consistent-index.ts";
-import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#node/storage/revision-key.ts";
-import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import { readDatabaseFile } from "./database-file.ts";
 

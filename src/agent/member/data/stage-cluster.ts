@@ -3,10 +3,10 @@
 import type { BuildOptions } from "#agent/ports/disk.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/join-record.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { restoreMember } from "#etcd/data-dir/restore-member.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { restoreMember } from "#node/member/data/restore-member.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import type { DataLocation } from "./data-location.ts";
 import { scanDatabase } from "./scan-database.ts";

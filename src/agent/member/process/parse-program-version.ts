@@ -1,6 +1,6 @@
 /** Finds the version of the wrapped program in what it has printed, which also works through a script or `docker run`. */
 import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
-import { getVersionRange } from "#node/membership/presented-version.ts";
+import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import { ETCD_RELEASES, type MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { EtcdCommand } from "../etcd-command.ts";
 

@@ -2,9 +2,10 @@
  * HTTP responses as values, in the formats that etcd uses. Header names have Go's capitalization. Pure. Source: etcd
  * `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
  */
+
+import { renderError } from "#etcd/state/v2store/render.ts";
+import { V2_ERRORS, type V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { renderError } from "#node/state/v2store/render.ts";
-import { V2_ERRORS, type V2Error } from "#node/state/v2store/v2-error.ts";
 import { formatLocationHeader, renderMovedPage } from "./go-path.ts";
 
 /** Alternating names and values. */

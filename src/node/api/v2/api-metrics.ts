@@ -5,10 +5,10 @@
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { Registry } from "@prometheus-io/client";
+import type { OperationCount } from "#etcd/state/v2store/statistics.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
-import type { OperationCount } from "#node/state/v2store/statistics.ts";
 import { isLearner, type NodePort } from "./node-port.ts";
 
 export interface ApiMetrics {

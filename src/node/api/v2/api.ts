@@ -6,10 +6,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
+import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
+import { DEFAULT_COST } from "#etcd/state/auth/bcrypt.ts";
 import type { Logger, LogLevel } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import { getStorageVersion } from "#node/membership/presented-version.ts";
-import { DEFAULT_COST } from "#node/state/auth/bcrypt.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";

@@ -3,18 +3,18 @@
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
 
-import type { Logger } from "#lib/log/logger.ts";
-import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import { ApiError } from "#node/replica/api-error.ts";
-import { type Event, isCreated, type OpenListing } from "#node/state/v2store/event.ts";
-import { cleanPath } from "#node/state/v2store/path.ts";
+import { type Event, isCreated, type OpenListing } from "#etcd/state/v2store/event.ts";
+import { cleanPath } from "#etcd/state/v2store/path.ts";
 import {
   getEventValueLength,
   PIECE_CHARACTERS,
   renderEvent,
   renderPieces,
-} from "#node/state/v2store/render.ts";
-import { V2Error } from "#node/state/v2store/v2-error.ts";
+} from "#etcd/state/v2store/render.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { ApiError } from "#node/replica/api-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
 import type { ApiRequest } from "../http/request.ts";
 import {

@@ -4,9 +4,9 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
-import type { Event } from "#node/state/v2store/event.ts";
-import type { TreeStore } from "#node/state/v2store/tree-store.ts";
-import type { V2Error } from "#node/state/v2store/v2-error.ts";
+import type { Event } from "#etcd/state/v2store/event.ts";
+import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import type { Request } from "#wire/proto/request.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 

@@ -4,10 +4,10 @@
  * `server/etcdserver/v3_server.go`.
  */
 
+import { newTokenPrefix } from "#etcd/state/auth/token-prefix.ts";
+import { buildPasswordFields, canBeProposed } from "#etcd/state/old-members.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { newTokenPrefix } from "#node/state/auth/token-prefix.ts";
-import { buildPasswordFields, canBeProposed } from "#node/state/old-members.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";

@@ -4,10 +4,10 @@
  * `server/auth/simple_token.go`.
  */
 
+import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
+import { parseTokenIndex } from "#etcd/state/auth/simple-tokens.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
-import { parseTokenIndex } from "#node/state/auth/simple-tokens.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,6 +1,7 @@
 /** Keeps the values of an unfinished response from being compacted. */
+
+import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import type { EncodedMessage } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

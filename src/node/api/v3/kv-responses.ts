@@ -2,10 +2,11 @@
  * Encodes long responses in steps, and reads the rest of their ranges as it goes. Each value is encoded as soon as it
  * has been read, so that few objects survive a garbage collection. Pure. Source: etcd `api/etcdserverpb/rpc.proto`.
  */
+
+import type { OpenRange } from "#etcd/state/mvcc/range.ts";
+import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, type ResponseSize } from "#etcd/state/mvcc/range-size.ts";
+import type { OpenWrite } from "#etcd/state/mvcc/write.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import type { OpenRange } from "#node/state/mvcc/range.ts";
-import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, type ResponseSize } from "#node/state/mvcc/range-size.ts";
-import type { OpenWrite } from "#node/state/mvcc/write.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { Pieces } from "#wire/proto/pieces.ts";
 

@@ -1,25 +1,25 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
-import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
-import type { Steps } from "#lib/limits/steps.ts";
-import type { AuthCaller } from "#node/state/auth/caller.ts";
-import type { V3Command } from "#node/state/command.ts";
-import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#node/state/mvcc/compare-limit.ts";
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import type { V3Command } from "#etcd/state/command.ts";
+import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd/state/mvcc/compare-limit.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
   RESPONSE_TOO_LARGE,
   WHOLE_RANGE_BYTES,
-} from "#node/state/mvcc/range-size.ts";
+} from "#etcd/state/mvcc/range-size.ts";
 import {
   checkDeleteRequest,
   checkPutRequest,
   checkRangeRequest,
   checkTxn,
   isReadOnlyTxn,
-} from "#node/state/mvcc/txn-check.ts";
-import type { OpenWrite } from "#node/state/mvcc/write.ts";
-import { checkProposal } from "#node/state/permissions.ts";
+} from "#etcd/state/mvcc/txn-check.ts";
+import type { OpenWrite } from "#etcd/state/mvcc/write.ts";
+import { checkProposal } from "#etcd/state/permissions.ts";
+import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
+import type { Steps } from "#lib/limits/steps.ts";
 import { runWithReservation } from "#wire/grpc/run-with-reservation.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";

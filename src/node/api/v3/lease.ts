@@ -1,8 +1,8 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import { checkRenewal } from "#etcd/state/permissions.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import type { AuthCaller } from "#node/state/auth/caller.ts";
-import { checkRenewal } from "#node/state/permissions.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   Lease,

@@ -1,9 +1,10 @@
 /**
  * Serves a range that takes more than one step to read. A large range is read only as fast as the client receives it.
  */
+
+import type { OpenRange } from "#etcd/state/mvcc/range.ts";
+import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#etcd/state/mvcc/range-size.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { OpenRange } from "#node/state/mvcc/range.ts";
-import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE } from "#node/state/mvcc/range-size.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   encodeRangeResponse,

@@ -1,9 +1,9 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
+import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import { Metrics } from "#lib/metrics.ts";
-import { getStorageVersion } from "#node/membership/presented-version.ts";
 import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {

@@ -4,9 +4,9 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
-import type { AuthCaller } from "#node/state/auth/caller.ts";
-import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import type { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 

@@ -4,10 +4,10 @@
  * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
+import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
+import type { V3Command } from "#etcd/state/command.ts";
+import { checkProposal, needsCurrentAuthState } from "#etcd/state/permissions.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
-import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
-import type { V3Command } from "#node/state/command.ts";
-import { checkProposal, needsCurrentAuthState } from "#node/state/permissions.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -3,11 +3,11 @@
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
 
+import { isFiltered } from "#etcd/state/mvcc/range.ts";
+import { PART_BYTES, RangeCursor } from "#etcd/state/mvcc/range-cursor.ts";
+import { checkRangeRequest } from "#etcd/state/mvcc/txn-check.ts";
+import { checkProposal } from "#etcd/state/permissions.ts";
 import { runScheduled } from "#lib/run-scheduled.ts";
-import { isFiltered } from "#node/state/mvcc/range.ts";
-import { PART_BYTES, RangeCursor } from "#node/state/mvcc/range-cursor.ts";
-import { checkRangeRequest } from "#node/state/mvcc/txn-check.ts";
-import { checkProposal } from "#node/state/permissions.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type RangeRequest, type RangeStreamResponse, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";

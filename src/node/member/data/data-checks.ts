@@ -1,13 +1,13 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { parseSnapshotMembership } from "#etcd/cluster/replicated-state.ts";
+import { VERSION_KEY } from "#etcd/cluster/store-keys.ts";
+import { isBelowCluster } from "#etcd/cluster/version.ts";
 import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
-import { VERSION_KEY } from "#node/membership/store-keys.ts";
-import { isBelowCluster } from "#node/membership/version.ts";
-import { parseSnapshotMembership } from "#node/replica/replicated-state.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 

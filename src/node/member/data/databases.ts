@@ -4,20 +4,20 @@
  */
 import { setImmediate } from "node:timers/promises";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { must } from "#lib/assert.ts";
-import { getRequestTimeoutMs } from "#node/replica/requests.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { DEFAULT_COST, hashPassword, isValidBcryptCost } from "#node/state/auth/bcrypt.ts";
-import { V3Machine, type V3Options } from "#node/state/v3-machine.ts";
-import type { Backend } from "#node/storage/backend.ts";
+import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import { DEFAULT_COST, hashPassword, isValidBcryptCost } from "#etcd/state/auth/bcrypt.ts";
+import { V3Machine, type V3Options } from "#etcd/state/v3-machine.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
 import {
   installReceived,
   type LogState,
   type OpenBackendOptions,
   openBackend,
   prepareReceived,
-} from "#node/storage/open-backend.ts";
-import type { SqliteBackend } from "#node/storage/sqlite-backend.ts";
+} from "#etcd/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
+import { must } from "#lib/assert.ts";
+import { getRequestTimeoutMs } from "#node/replica/requests.ts";
 
 /** How often the remaining TTLs of leases are written to the log, if checkpoints are enabled. */
 const CHECKPOINT_MS = 300_000;

@@ -1,5 +1,7 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
+import { buildStandaloneLog } from "#etcd/cluster/force-new-cluster.ts";
+import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
@@ -7,17 +9,15 @@ import { removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { buildFoundingEntries } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder.ts";
+import type { V3Machine, V3Options } from "#etcd/state/v3-machine.ts";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import type { Wal } from "#etcd/wal/ports.ts";
 import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
-import { buildStandaloneLog } from "#node/membership/force-new-cluster.ts";
-import { getNewestSupportedVersion } from "#node/membership/presented-version.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { checkNoV2Content } from "#node/replica/v2-content.ts";
-import type { V3Machine, V3Options } from "#node/state/v3-machine.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeMetrics } from "../node-metrics.ts";

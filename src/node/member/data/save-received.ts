@@ -1,6 +1,7 @@
 /** Stores the database that comes with a leader's snapshot, so that `Databases.install` can switch to it. */
+
+import { checkReceived } from "#etcd/storage/transfer/check-received.ts";
 import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
-import { checkReceived } from "#node/storage/transfer/check-received.ts";
 import type { MemberData } from "./open-data.ts";
 
 /**

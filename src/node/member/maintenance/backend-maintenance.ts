@@ -1,12 +1,12 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
 import type { V3Config } from "#etcd/config/v3-config.ts";
+import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { DatabaseCopy, DatabasePort, KvHash } from "#node/api/v3/node-port.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
-import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { CommitSchedule } from "./commit-schedule.ts";
 import { type CompactionMetrics, CompactionRunner } from "./compaction.ts";

@@ -4,7 +4,7 @@
  */
 
 import { type V3Config } from "#etcd/config/v3-config.ts";
-import type { Backend } from "#node/storage/backend.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
 
 type Limits = Pick<V3Config, "batchIntervalMs" | "batchLimit">;
 

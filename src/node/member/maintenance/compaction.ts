@@ -2,8 +2,9 @@
  * Removes compacted revisions in batches. Requests are served in the pauses between batches
  * (`--compaction-sleep-interval`).
  */
+
+import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
 
 /**
  * After this many batches, a compaction waits for its hash before it continues. Running both would leave requests

@@ -3,11 +3,11 @@
  * while its snapshot may be sent, and while a transfer reads it.
  */
 
+import type { Backend, BackendView } from "#etcd/storage/backend.ts";
 import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import type { Backend, BackendView } from "#node/storage/backend.ts";
 
 /**
  * If less than this share of the SQLite file is in use, it is sent as bbolt: converting the used pages is then cheaper

@@ -1,7 +1,8 @@
 /** Delivers past events to watchers that are behind. */
+
+import type { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { WatchHub } from "#node/state/mvcc/watch-hub.ts";
 
 export class WatchPump {
   readonly #hub: WatchHub;

@@ -1,9 +1,9 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
+import { lacksQuorum } from "#etcd/cluster/reconfig-check.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { lacksQuorum } from "#node/membership/reconfig-check.ts";
 import { Cluster, type Member } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";

@@ -3,8 +3,8 @@
  * `member/snap/db`, from which etcd continues where the member stopped.
  */
 
+import { exportForEtcd, exportSnapshot } from "#etcd/storage/export-backend.ts";
 import { text } from "#lib/flags/flags.ts";
-import { exportForEtcd, exportSnapshot } from "#node/storage/export-backend.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { write } from "../output.ts";

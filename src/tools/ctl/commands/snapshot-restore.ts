@@ -6,7 +6,9 @@
 import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { restoreMember } from "#etcd/data-dir/restore-member.ts";
 import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
+import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
 import { boolean, type FlagValues, integer, text, toVariableName } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
@@ -19,8 +21,6 @@ import {
   getOwnPeerUrls,
   parseStaticCluster,
 } from "#node/bootstrap/cluster-checks.ts";
-import { restoreMember } from "#node/member/data/restore-member.ts";
-import { checkSnapshotHash } from "#node/storage/snapshot-file.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { command } from "../command.ts";
 import { ETCDCTL_DIALECT } from "../command-line/etcdctl-dialect.ts";

@@ -2,14 +2,14 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { inspectBbolt } from "#etcd/storage/open-backend.ts";
 import { readContents } from "#etcd/wal/contents.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { checkEtcdData, checkSingleLog } from "#node/member/data/data-checks.ts";
-import { getNewestSupportedVersion } from "#node/membership/presented-version.ts";
-import { inspectBbolt } from "#node/storage/open-backend.ts";
 import { findNewestSnapshot } from "#tools/newest-snapshot.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import type { InspectedLaunch } from "../files/launch.ts";

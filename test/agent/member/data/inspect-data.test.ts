@@ -4,7 +4,7 @@ import { inspectData } from "#agent/member/data/inspect-data.ts";
 import { readData } from "#agent/member/data/read-data.ts";
 import { LEFT_KEY } from "#agent/rules/join-record.ts";
 import { createDatabase, OLD_MEMBER, storeMember } from "#test/agent/jobs/stored-machine.ts";
-import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 
 test("an inspection finds the last uncommitted entry, and the database's revision and departed members", async () => {

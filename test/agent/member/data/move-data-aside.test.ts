@@ -4,8 +4,8 @@ import { expect, test, vi } from "vitest";
 import { moveDataAside } from "#agent/member/data/move-data-aside.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#node/member/data/has-member-data.ts";
-import { fill, writeBbolt } from "#test/node/storage/support/files.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { fill, writeBbolt } from "#test/etcd/storage/support/files.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";

@@ -13,8 +13,8 @@ import {
   storeMember,
   toEntries,
 } from "#test/agent/jobs/stored-machine.ts";
-import { buildPut } from "#test/node/state/mvcc/support/requests.ts";
-import { writeBbolt } from "#test/node/storage/support/files.ts";
+import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
+import { writeBbolt } from "#test/etcd/storage/support/files.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 

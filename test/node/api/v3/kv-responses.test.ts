@@ -1,12 +1,12 @@
 /** Responses that are read and encoded in steps, after their entry has been applied. */
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
 import { encodeDeletionInSteps, encodeRangeInSteps, encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
-import type { KeySpace } from "#node/state/mvcc/key-space.ts";
-import * as arbitrary from "#test/node/state/mvcc/support/arbitrary.ts";
-import { KeySpacePair } from "#test/node/state/mvcc/support/key-space-pair.ts";
+import * as arbitrary from "#test/etcd/state/mvcc/support/arbitrary.ts";
+import { KeySpacePair } from "#test/etcd/state/mvcc/support/key-space-pair.ts";
 import {
   buildCompare,
   buildDelete,
@@ -15,7 +15,7 @@ import {
   buildTxn,
   putOp,
   rangeOp,
-} from "#test/node/state/mvcc/support/requests.ts";
+} from "#test/etcd/state/mvcc/support/requests.ts";
 import { CompareResult, CompareTarget, encodeTxnResponse } from "#wire/proto/gen/rpc.ts";
 import { joinPieces } from "#wire/proto/pieces.ts";
 

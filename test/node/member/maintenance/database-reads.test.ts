@@ -1,8 +1,8 @@
 /** Only a few whole-database reads run at a time and the others wait, because a backend allows at most eight views. */
 import { expect, type Mock, test, vi } from "vitest";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { BackendView } from "#etcd/storage/backend.ts";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
-import type { BackendView } from "#node/storage/backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const AT_ONCE = 3;

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import { KeyspaceHashes } from "#node/member/maintenance/keyspace-hashes.ts";
-import type { V3Machine } from "#node/state/v3-machine.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
+import { getGenerationPath } from "#etcd/storage/generations.ts";
+import { openBackend } from "#etcd/storage/open-backend.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Backend } from "#node/storage/backend.ts";
-import { getGenerationPath } from "#node/storage/generations.ts";
-import { openBackend } from "#node/storage/open-backend.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { buildBboltFile, fill, writeBbolt } from "#test/node/storage/support/files.ts";
+import { buildBboltFile, fill, writeBbolt } from "#test/etcd/storage/support/files.ts";
 
 /** A data directory with a database. */
 async function createDataDir(filling: (backend: Backend) => void): Promise<string> {

@@ -16,7 +16,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
 import { runHere } from "#test/cli/support/run-here.ts";
-import { buildBboltFile, fill } from "#test/node/storage/support/files.ts";
+import { buildBboltFile, fill } from "#test/etcd/storage/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

@@ -2,12 +2,13 @@
  * Stores v2 users and roles under `/2` in the v2 store. It proposes the same requests as etcd, so that every member of
  * a mixed cluster can serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
  */
+
+import type { Event } from "#etcd/state/v2store/event.ts";
+import { compareAsBytes, getBaseName } from "#etcd/state/v2store/path.ts";
+import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Passwords } from "#node/api/passwords.ts";
-import type { Event } from "#node/state/v2store/event.ts";
-import { compareAsBytes, getBaseName } from "#node/state/v2store/path.ts";
-import { V2Error } from "#node/state/v2store/v2-error.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import { parseFirstJsonValue } from "../json-value.ts";
 import type { NodePort } from "../node-port.ts";

@@ -3,9 +3,10 @@
  * from an empty list, because etcd treats that difference as a change. Source: etcd
  * `server/etcdserver/api/v2auth/auth.go`.
  */
+
+import { compareAsBytes } from "#etcd/state/v2store/path.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
-import { compareAsBytes } from "#node/state/v2store/path.ts";
 import { findJsonField, isObject } from "../json-value.ts";
 
 export type Names = readonly string[] | null;

@@ -1,4 +1,6 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
+
+import { cleanPath } from "#etcd/state/v2store/path.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -16,7 +18,6 @@ import {
   v2ErrorResponse,
 } from "#node/api/http/response.ts";
 import { ApiError } from "#node/replica/api-error.ts";
-import { cleanPath } from "#node/state/v2store/path.ts";
 import { parseFirstJsonValue } from "../json-value.ts";
 import { AuthStoreError, type V2AuthStore } from "./auth-store.ts";
 import type { Authorizer } from "./authorizer.ts";

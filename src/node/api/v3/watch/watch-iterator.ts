@@ -1,7 +1,7 @@
 /** A watch inside the server, whose consumer pulls one batch of events at a time. */
 
-import type { WatchOptions } from "#node/state/mvcc/watch-group.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
+import type { WatchOptions } from "#etcd/state/mvcc/watch-group.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import type { Event } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";

@@ -1,6 +1,6 @@
 /** Encodes responses with events. Events are encoded once for all watchers, and copied after each watcher's own header. */
 
-import type { WatchBatch } from "#node/state/mvcc/watch-hub.ts";
+import type { WatchBatch } from "#etcd/state/mvcc/watch-hub.ts";
 import { type ResponseHeader, WATCH_RESPONSE, writeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { emptyWriter } from "#wire/proto/wire.ts";
 

@@ -4,10 +4,10 @@
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
+import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { AuthCaller } from "#node/state/auth/caller.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#node/state/mvcc/watch-hub.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";

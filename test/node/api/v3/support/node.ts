@@ -1,14 +1,14 @@
 /** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
 import type { Member } from "#etcd/members/member.ts";
+import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import { hashPassword } from "#etcd/state/auth/bcrypt.ts";
+import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
+import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
+import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import { V3Machine } from "#etcd/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
-import type { AuthTokens } from "#node/state/auth/auth-tokens.ts";
-import { hashPassword } from "#node/state/auth/bcrypt.ts";
-import { type AuthCaller, NOBODY } from "#node/state/auth/caller.ts";
-import { SimpleTokens } from "#node/state/auth/simple-tokens.ts";
-import { WatchHub } from "#node/state/mvcc/watch-hub.ts";
-import { V3Machine } from "#node/state/v3-machine.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
