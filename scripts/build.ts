@@ -19,7 +19,7 @@ const SERVERS = ["src/cli/commands/node.ts", "src/cli/commands/serve.ts"];
 /** All bundles share the error classes, so that `instanceof` works across them. */
 const ERRORS = "src/lib/errors.ts";
 /** All bundles share one copy of the S3 library. */
-const S3 = "src/agent/backup/s3-destination.ts";
+const S3 = "src/agent/backup/s3/s3-destination.ts";
 /**
  * All bundles also share these libraries, which the service, the node and the commands would otherwise each contain.
  */
@@ -33,7 +33,7 @@ const RELAY = "src/tools/up/relay.ts";
  * The child process of an agent. Its file name is the same in every build, so that a running agent still finds it after
  * an upgrade.
  */
-const JOB = "src/agent/jobs/job-process.ts";
+const JOB = "src/agent/backup/jobs/job-process.ts";
 
 /**
  * Packages with native addons are loaded from node_modules. The last two are optional: ws uses them if they are

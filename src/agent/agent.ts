@@ -8,17 +8,17 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import type { StatusPort } from "./api/status-port.ts";
+import { keepBackingUp } from "./backup/keep-backing-up.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
-import { prepareMachine } from "./defaults/prepare-machine.ts";
 import { explainJoin } from "./explain-join.ts";
-import { keepBackingUp } from "./jobs/keep-backing-up.ts";
-import { getAgentFolder } from "./member/agent-folder.ts";
+import { getAgentFolder } from "./member/data/agent-folder.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import { resolveProgram } from "./member/process/spawn-member.ts";
 import { withAgentLock } from "./member/process/with-agent-lock.ts";
-import type { JoinCommand } from "./member/read-join-command.ts";
-import type { StatusPort } from "./monitoring/status-port.ts";
+import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import { pinToken } from "./pin-token.ts";
+import { prepareMachine } from "./prepare-machine.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 import type { MemberExit, MemberFailure } from "./rules/machine-status.ts";
 import { type AgentOutcome, Supervisor } from "./supervisor.ts";
@@ -104,7 +104,7 @@ export class Agent {
   async #openStatusPort(): Promise<StatusPort | undefined> {
     const address = this.#command.statusAddress;
     if (address === undefined) return undefined;
-    const loaded = await loadLate(() => import("./monitoring/status-port.ts"));
+    const loaded = await loadLate(() => import("./api/status-port.ts"));
     return new loaded.StatusPort(address, () => this.#supervisor, this.#logger);
   }
 

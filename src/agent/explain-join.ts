@@ -1,11 +1,11 @@
 /** The dry run on a real machine, for `quorate join --dry-run` and doctor. */
 import { setMaxListeners } from "node:events";
 import type { Logger } from "#lib/log/logger.ts";
-import { type PreparedMachine, prepareMachine } from "./defaults/prepare-machine.ts";
-import { type Explanation, explainStart } from "./explain-start.ts";
+import { type Explanation, explainStart } from "./dry-run.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
-import type { JoinCommand } from "./member/read-join-command.ts";
+import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import { pinToken } from "./pin-token.ts";
+import { type PreparedMachine, prepareMachine } from "./prepare-machine.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 
 /**

@@ -2,8 +2,8 @@
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { hasCode } from "#lib/errors.ts";
 import { readPortRecord } from "./api/port-record.ts";
-import { readStateFile } from "./jobs/state-file.ts";
-import type { AgentSettings } from "./member/agent-settings.ts";
+import { readStateFile } from "./member/data/state-file.ts";
+import type { AgentSettings } from "./member/settings/agent-settings.ts";
 import { readTokenKey } from "./token/open-token.ts";
 
 /**

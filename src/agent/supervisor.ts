@@ -9,24 +9,27 @@ import { must } from "#lib/assert.ts";
 import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { withScope } from "./abort.ts";
+import type { AgentContext, Upkeep } from "./agent-context.ts";
+import { LocalMachine } from "./local-machine.ts";
+import type { Machine } from "./machine.ts";
+import { callBack } from "./membership/call-back.ts";
+import { checkStartWithData } from "./membership/check-local-machine.ts";
 import { checkRestart } from "./membership/check-restart.ts";
-import { callBack } from "./membership/checks/call-back.ts";
-import { checkStartWithData } from "./membership/checks/check-local-machine.ts";
-import { checkStop } from "./membership/checks/check-stop.ts";
 import { findMovedPeers } from "./membership/find-moved-peers.ts";
 import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
 import { openFounding } from "./membership/open-founding.ts";
+import { raceWithAbort } from "./race-with-abort.ts";
+import { AttemptDriver } from "./recovery/attempt-driver.ts";
+import { Greeter } from "./recovery/greeter.ts";
+import { Rehearsal } from "./recovery/rehearsal.ts";
 import type {
   AgentApi,
   BackupRequest,
   CallBackRequest,
   CallBackResult,
   InspectionQuery,
-} from "./ports/agent-api.ts";
-import type { Machine } from "./ports/machine.ts";
-import { AttemptDriver } from "./recovery/attempt-driver.ts";
-import { Greeter } from "./recovery/greeter.ts";
-import { Rehearsal } from "./recovery/rehearsal.ts";
+} from "./rules/agent-api.ts";
 import {
   abortAfterRestart,
   EMPTY_STATE,
@@ -34,10 +37,11 @@ import {
   recordAttempt,
   rememberLearner,
 } from "./rules/agent-state.ts";
-import type { Attempt } from "./rules/attempt.ts";
 import { holdBackup } from "./rules/backups/held-backups.ts";
-import { isMovedLearner, type RestartDecision, START } from "./rules/decide-restart.ts";
+import type { Readiness } from "./rules/health/readiness.ts";
 import type { ListedBackup, MachineStatus, MemberExit } from "./rules/machine-status.ts";
+import { type FailedStart, isCrash, type MemberFailures } from "./rules/member-failures.ts";
+import { isMovedLearner, type RestartDecision, START } from "./rules/membership/decide-restart.ts";
 import {
   chooseNextStep,
   isSameStep,
@@ -45,15 +49,11 @@ import {
   type PeersVerdict,
   type SupervisorStep,
 } from "./rules/next-step.ts";
-import type { Readiness } from "./rules/readiness/assess-serving.ts";
-import type { RecoveryOrder } from "./rules/recovery-request.ts";
-import type { AgentContext, Upkeep } from "./state/agent-context.ts";
-import { LocalMachine } from "./state/local-machine.ts";
-import { type FailedStart, isCrash, type MemberFailures } from "./state/member-failures.ts";
-import { raceWithAbort } from "./support/race-with-abort.ts";
-import { createWaitLog, type JoinLogger, type WaitLog } from "./support/wait-log.ts";
-import { withScope } from "./support/with-scope.ts";
+import type { Attempt } from "./rules/recovery/attempt.ts";
+import type { RecoveryOrder } from "./rules/recovery/recovery-request.ts";
+import { createWaitLog, type JoinLogger, type WaitLog } from "./rules/wait-log.ts";
 import type { TokenReader } from "./token/token-reader.ts";
+import { checkStop } from "./upkeep/check-stop.ts";
 import { announceExit, watchMachine } from "./watch-machine.ts";
 
 /** The pause before a step that could not go on is tried again. */

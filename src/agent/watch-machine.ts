@@ -4,12 +4,12 @@
  */
 import { isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
+import type { LocalMachine } from "./local-machine.ts";
 import type { Greeter } from "./recovery/greeter.ts";
 import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
 import { hasLeader, type MachineStatus } from "./rules/machine-status.ts";
 import { listData } from "./rules/silent-members.ts";
-import type { LocalMachine } from "./state/local-machine.ts";
-import { createWaitLog } from "./support/wait-log.ts";
+import { createWaitLog } from "./rules/wait-log.ts";
 import { Announcer } from "./token/announcer.ts";
 
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */

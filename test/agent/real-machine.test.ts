@@ -2,19 +2,19 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { getAgentFolder } from "#agent/member/agent-folder.ts";
-import { EtcdCommand } from "#agent/member/etcd-command.ts";
-import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import type { Machine } from "#agent/machine.ts";
+import { getAgentFolder } from "#agent/member/data/agent-folder.ts";
 import { ChildProgram } from "#agent/member/process/child-program.ts";
-import { readJoinCommand } from "#agent/member/read-join-command.ts";
-import type { Machine } from "#agent/ports/machine.ts";
+import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
+import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
+import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { createMachine } from "#agent/real-machine.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { KEY, OLD_CLUSTER, RUNNING, storeMember } from "./jobs/stored-machine.ts";
+import { KEY, OLD_CLUSTER, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 
 function openMachine(...argv: string[]): Machine {
   const launch = { argv, environment: { PATH: process.env["PATH"] } };

@@ -9,7 +9,7 @@ const FOLDER_FILES_MAX = 30;
 
 const root = join(import.meta.dirname, "../../src");
 
-/** The modules of a folder from top to bottom, `.` for its own files. A module imports from lower rows only. */
+/** The modules of a folder from top to bottom, `.` for its own files unless a row names them. A module imports from lower rows only. */
 const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ".": [
     ["."],
@@ -26,15 +26,17 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   tools: [["doctor", "up"], ["ctl"], ["."]],
   agent: [
     ["."],
-    ["operator"],
-    ["defaults", "jobs", "monitoring", "recovery", "upkeep"],
+    ["recovery", "upkeep"],
     ["membership"],
+    ["local-machine.ts"],
+    ["backup"],
     ["api"],
-    ["state"],
-    ["backup", "token"],
+    ["tls"],
+    ["agent-context.ts"],
+    ["token"],
     ["member"],
-    ["ports"],
-    ["support"],
+    ["machine.ts"],
+    ["abort.ts"],
     ["rules"],
   ],
   discovery: [
@@ -70,7 +72,8 @@ const ONLY: Readonly<Record<string, RegExp>> = {
 /** The module of `folder` that contains a file. */
 function getModule(folder: string, file: string): string {
   const [first = "", ...rest] = relative(folder, file).split("/");
-  return rest.length === 0 ? "." : first;
+  const isNamed = ROWS[folder]?.some((row) => row.includes(first)) === true;
+  return rest.length === 0 && !isNamed ? "." : first;
 }
 
 /** The deepest folder that contains both files. */

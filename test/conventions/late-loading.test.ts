@@ -22,7 +22,7 @@ const AT_START = [
   "src/etcd/state/auth/bcrypt.ts",
   "src/etcd/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
-  "src/agent/jobs/job-table.ts",
+  "src/agent/backup/jobs/job-table.ts",
   "src/agent/backup/open-destination.ts",
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",

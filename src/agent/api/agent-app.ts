@@ -14,7 +14,7 @@ import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Schema } from "#lib/schema.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { AgentApi } from "../ports/agent-api.ts";
+import type { AgentApi } from "../rules/agent-api.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import {
   ATTEMPT,
@@ -23,7 +23,7 @@ import {
   GREETING,
   INSPECTION_QUERY,
   RECOVERY_ORDER,
-} from "./schemas.ts";
+} from "../rules/schemas.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
 interface Caller {

@@ -4,9 +4,10 @@ import * as v from "valibot";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Schema } from "#lib/schema.ts";
-import { type AgentApi, NoAnswerError } from "../ports/agent-api.ts";
-import type { AgentNetwork } from "../ports/network.ts";
+import type { AgentNetwork } from "../network.ts";
+import { type AgentApi, NoAnswerError } from "../rules/agent-api.ts";
 import type { PeerProbeResult } from "../rules/machine-survey.ts";
+import { CALL_BACK_RESULT, ERROR_BODY, GREETING, LISTED_BACKUP, MACHINE_STATUS } from "../rules/schemas.ts";
 import {
   AgentConnection,
   type AgentRequest,
@@ -17,7 +18,6 @@ import {
 } from "./agent-connection.ts";
 import { CLOSED, toConnectionFailure } from "./connection-failure.ts";
 import { probePeer } from "./probe-peer.ts";
-import { CALL_BACK_RESULT, ERROR_BODY, GREETING, LISTED_BACKUP, MACHINE_STATUS } from "./schemas.ts";
 
 /** An order takes a while, because the agent syncs its disk and may have to stop its member. */
 const ORDER_TIMEOUT_MS = 60_000;

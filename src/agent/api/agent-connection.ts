@@ -10,7 +10,7 @@ import { openSocket } from "#wire/client/dial.ts";
 import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { NoAnswerError } from "../ports/agent-api.ts";
+import { NoAnswerError } from "../rules/agent-api.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
 import { OTHER_PROGRAM, toCertificateFailure } from "./connection-failure.ts";
 import { CONNECT_TIMEOUT_MS, limitWait } from "./limit-wait.ts";

@@ -5,10 +5,10 @@ import * as v from "valibot";
 import { type Owner, readForeignFile } from "#lib/files/foreign-files.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Schema } from "#lib/schema.ts";
-import { getAgentFolder } from "../member/agent-folder.ts";
 import type { MemberCredentials } from "../member/cluster-access.ts";
+import { getAgentFolder } from "../member/data/agent-folder.ts";
+import { PORT } from "../rules/schemas.ts";
 import type { PeerFiles } from "./port-tls.ts";
-import { PORT } from "./schemas.ts";
 
 export interface PortRecord {
   readonly token: string;

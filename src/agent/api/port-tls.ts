@@ -14,7 +14,7 @@ import { DEFAULT_PROTOCOL, type TlsProtocol } from "#wire/pki/secure-context.ts"
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ClientTls, ServerTls } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { MemberSettings } from "../member/agent-settings.ts";
+import type { MemberSettings } from "../member/settings/agent-settings.ts";
 
 /** The files with which a caller reaches a cluster that has its own peer CA. */
 export interface PeerFiles extends KeyPairFiles {
@@ -136,7 +136,7 @@ async function openPeerFiles(
 }
 
 async function deriveTls(key: TokenKey, hosts: readonly string[]): Promise<PortTls> {
-  const { DerivedAuthority } = await import("../member/derived-authority.ts");
+  const { DerivedAuthority } = await import("../tls/derived-authority.ts");
   const authority = new DerivedAuthority(key, "peer CA");
   const pems = authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
   // Use TLS 1.3 and ignore the member's cipher suites, which may all be for RSA keys while these keys are ECDSA.

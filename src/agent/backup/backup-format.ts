@@ -2,8 +2,8 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { abbreviateToken } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { BackupOrigin } from "../rules/recovery-request.ts";
-import type { BackupInfo } from "./backup-info.ts";
+import type { BackupInfo } from "../rules/backups/backup-info.ts";
+import type { BackupOrigin } from "../rules/recovery/recovery-request.ts";
 import type { Chunks } from "./destination.ts";
 import { decrypt, encrypt } from "./streaming-aead.ts";
 

@@ -7,11 +7,11 @@ import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError } from "../rules/backups/backup-error.ts";
+import { type BackupInfo, compareNewestFirst } from "../rules/backups/backup-info.ts";
+import { type RetentionFacts, selectExpired } from "../rules/backups/retention.ts";
 import type { BackupFormat } from "./backup-format.ts";
-import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
 import type { Chunks, Destination, StoredFile } from "./destination.ts";
-import { type RetentionFacts, selectExpired } from "./select-expired.ts";
 
 /** A listed backup. Its `bytes` is only the destination's claim, while everything else comes from the name. */
 export interface Backup extends BackupInfo, StoredFile {}

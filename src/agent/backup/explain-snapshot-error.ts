@@ -1,7 +1,7 @@
 /** Explains why a member could not provide a snapshot. */
 import { toProblem } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { BackupError } from "./backup-error.ts";
+import { BackupError } from "../rules/backups/backup-error.ts";
 
 export function explainSnapshotError(cause: unknown): BackupError {
   const { problem, advice } = toProblem(cause);

@@ -11,6 +11,6 @@ export async function openDestination(
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Destination> {
   if (!location.startsWith("s3://")) return new DirectoryDestination(location);
-  const { S3Destination } = await import("./s3-destination.ts");
+  const { S3Destination } = await import("./s3/s3-destination.ts");
   return new S3Destination(location, signal);
 }

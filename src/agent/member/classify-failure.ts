@@ -2,7 +2,7 @@
 import { getErrorMessage } from "#lib/errors.ts";
 import { WrongMemberError } from "#wire/etcd/member-connection.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { AccessFailure } from "../rules/explain-access-failure.ts";
+import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 /** Matches the TLS errors of Go and OpenSSL. After a failed handshake, a gRPC status has only this text to go by. */
 const TLS_FAILURE = /\b(?:x509|tls): |(?:^| )certificate\b|SSL alert number/;

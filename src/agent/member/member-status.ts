@@ -14,11 +14,11 @@ import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
 import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
-import { parseMemberMetrics } from "../rules/peer-traffic.ts";
-import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
+import { parseMemberMetrics } from "../rules/membership/peer-traffic.ts";
 import { findFirstExpiry, findInvalidCertificate } from "./own-certificates.ts";
 import { OwnPort, type PortFailure, type PortResult } from "./own-port.ts";
 import { toReportedMember } from "./read-cluster.ts";
+import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts";
 
 const TIMEOUT_MS = 800;
 /** The timeout for `/version`, which we request to tell a busy member from one that does not serve clients yet. */

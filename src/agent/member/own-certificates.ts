@@ -7,7 +7,7 @@ import type { Problem } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import type { MemberStatus } from "../rules/machine-status.ts";
-import type { AgentSettings, MemberSettings } from "./agent-settings.ts";
+import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts";
 
 /** Returns the member's certificate that expires first, or undefined if it has no readable certificate. */
 export function findFirstExpiry(member: MemberSettings): MemberStatus["certificate"] {

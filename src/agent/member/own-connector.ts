@@ -1,11 +1,11 @@
 /** Connects the agent's background tasks to their own member. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MemberConnection, type MemberIdentity } from "#wire/etcd/member-connection.ts";
-import { explainAccessFailure } from "../rules/explain-access-failure.ts";
-import type { AgentSettings } from "./agent-settings.ts";
+import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 import { classifyClientFailure } from "./classify-failure.ts";
 import { openClusterAccess } from "./cluster-access.ts";
 import { findInvalidCertificate } from "./own-certificates.ts";
+import type { AgentSettings } from "./settings/agent-settings.ts";
 
 /**
  * Returns a function that connects to the member. Each call tries the member's next URL, and picks up renewed

@@ -12,9 +12,9 @@ import { ANY_KEY } from "#wire/etcd/member-connection.ts";
 import { Cluster, KV } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { hasLeader, type MemberStatus } from "../rules/machine-status.ts";
-import type { AgentSettings } from "./agent-settings.ts";
 import { openClientPort } from "./member-status.ts";
 import type { OwnPort } from "./own-port.ts";
+import type { AgentSettings } from "./settings/agent-settings.ts";
 
 /** A member that needs longer than this for a read does not serve. */
 const ANSWER_MS = 2000;

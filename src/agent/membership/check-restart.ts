@@ -1,19 +1,19 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
 import type { Member } from "#etcd/members/member.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { sharesUrl } from "../rules/decide-join.ts";
+import { withScope } from "../abort.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
+import { sharesUrl } from "../rules/membership/decide-join.ts";
 import {
   decideRestart,
   type OwnData,
   type RestartDecision,
   rejectIfUnused,
   START,
-} from "../rules/decide-restart.ts";
-import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
+} from "../rules/membership/decide-restart.ts";
 import { chooseTarget } from "../rules/next-step.ts";
-import type { LocalMachine } from "../state/local-machine.ts";
-import { withConnection } from "../support/with-connection.ts";
-import { withScope } from "../support/with-scope.ts";
+import { withConnection } from "../with-connection.ts";
 import { toNewcomer } from "./join-cluster.ts";
 import { Restart } from "./restart.ts";
 

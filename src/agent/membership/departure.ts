@@ -6,10 +6,15 @@
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/decide-join.ts";
-import { decideLeave, type LeaveDecision, type LeaveGoal, type Roster } from "../rules/decide-leave.ts";
-import type { JoinLock, RunningCluster } from "../rules/survey.ts";
-import type { JoinClock } from "../support/wait-log.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
+import {
+  decideLeave,
+  type LeaveDecision,
+  type LeaveGoal,
+  type Roster,
+} from "../rules/membership/decide-leave.ts";
+import type { JoinLock, RunningCluster } from "../rules/membership/survey.ts";
+import type { JoinClock } from "../rules/wait-log.ts";
 import { getChangeTimeoutMs, poll, withClusterLock } from "./replacement.ts";
 
 /**

@@ -2,9 +2,10 @@
  * Finds the new addresses of a member's peers. If a member and all its peers have moved, neither side can dial the
  * other until the member updates its URLs.
  */
+
+import { withScope } from "../abort.ts";
+import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import type { LocalMachine } from "../state/local-machine.ts";
-import { withScope } from "../support/with-scope.ts";
 
 /**
  * Returns the other members' peer URLs from the list of a cluster that has called this machine's agent. Returns

@@ -27,9 +27,9 @@ import {
 } from "#wire/signed/messages.ts";
 import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
-import type { NonceMark } from "../ports/nonce-mark.ts";
-import { sharesUrl } from "../rules/decide-join.ts";
-import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
+import { sharesUrl } from "../rules/membership/decide-join.ts";
+import type { NonceMark } from "../rules/nonce-mark.ts";
+import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */
 const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };

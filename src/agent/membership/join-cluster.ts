@@ -2,19 +2,19 @@
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { Member } from "#etcd/members/member.ts";
-import type { Clock, Machine } from "../ports/machine.ts";
-import type { MemberNetwork, OpenCluster } from "../ports/network.ts";
-import type { Newcomer } from "../rules/decide-join.ts";
-import { buildExistingCluster } from "../rules/existing-cluster.ts";
+import type { AgentContext } from "../agent-context.ts";
+import type { Clock, Machine } from "../machine.ts";
+import type { MemberNetwork, OpenCluster } from "../network.ts";
+import type { Newcomer } from "../rules/membership/decide-join.ts";
+import { buildExistingCluster } from "../rules/membership/existing-cluster.ts";
+import type { Admission } from "../rules/membership/survey.ts";
+import { getVacancyBackoffMs } from "../rules/membership/watch-learner.ts";
 import type { JoinTarget } from "../rules/next-step.ts";
-import type { Admission } from "../rules/survey.ts";
-import { getVacancyBackoffMs } from "../rules/turnover/watch-learner.ts";
-import type { AgentContext } from "../state/agent-context.ts";
-import { createWaitLog, type JoinLogger } from "../support/wait-log.ts";
-import { withConnection } from "../support/with-connection.ts";
-import { checkLocalMachine, checkNoProxy } from "./checks/check-local-machine.ts";
-import { NewcomerChecks } from "./checks/newcomer-checks.ts";
-import { createLearnerProbe } from "./checks/probe-learner.ts";
+import { createWaitLog, type JoinLogger } from "../rules/wait-log.ts";
+import { withConnection } from "../with-connection.ts";
+import { checkLocalMachine, checkNoProxy } from "./check-local-machine.ts";
+import { NewcomerChecks } from "./newcomer-checks.ts";
+import { createLearnerProbe } from "./probe-learner.ts";
 import { type JoinChecks, type JoinOutcome, poll, Replacement } from "./replacement.ts";
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */

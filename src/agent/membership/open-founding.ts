@@ -1,10 +1,10 @@
 /** Connects `Founding` to a machine. */
 
 import { checkMemberName } from "#client/registration/check-member-name.ts";
-import type { AgentContext } from "../state/agent-context.ts";
-import { raceWithAbort } from "../support/race-with-abort.ts";
-import type { JoinLogger } from "../support/wait-log.ts";
-import { FounderChecks } from "./checks/founder-checks.ts";
+import type { AgentContext } from "../agent-context.ts";
+import { raceWithAbort } from "../race-with-abort.ts";
+import type { JoinLogger } from "../rules/wait-log.ts";
+import { FounderChecks } from "./founder-checks.ts";
 import { Founding, type FoundingPorts } from "./founding.ts";
 
 /** @throws RefusedError or EnvironmentError for unusable settings. */

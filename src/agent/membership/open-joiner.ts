@@ -18,9 +18,9 @@ import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { computeMemberId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
-import { hasProxyData, mayHaveVoted } from "../member/has-data.ts";
+import { hasProxyData, mayHaveVoted } from "../member/data/has-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
-import { createWaitLog } from "../support/wait-log.ts";
+import { createWaitLog } from "../rules/wait-log.ts";
 import type { MemberStart } from "./join-cluster.ts";
 
 const BACKOFF = { minMs: 1000, maxMs: 30_000 };

@@ -3,14 +3,14 @@
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { createAbortableClock } from "../abortable-clock.ts";
 import type { OperatorAccess } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
-import { formatMemberLabel } from "../rules/decide-join.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { createAbortableClock } from "../support/abortable-clock.ts";
-import { withConnection } from "../support/with-connection.ts";
+import { formatMemberLabel } from "../rules/membership/decide-join.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
 import { openReportMemory } from "../token/report-memory.ts";
+import { withConnection } from "../with-connection.ts";
 import { Departure, type DepartureEvents } from "./departure.ts";
 import { LeaderCluster } from "./leader-cluster.ts";
 

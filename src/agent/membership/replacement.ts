@@ -19,12 +19,12 @@ import {
   listVoters,
   type Newcomer,
   sharesUrl,
-} from "../rules/decide-join.ts";
-import type { JoinRecord } from "../rules/join-record.ts";
-import { hasUnheardMember, type Observation, toObservation } from "../rules/liveness.ts";
-import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/survey.ts";
-import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/turnover/watch-learner.ts";
-import { createWaitLog, type JoinClock, type JoinLogger } from "../support/wait-log.ts";
+} from "../rules/membership/decide-join.ts";
+import type { JoinRecord } from "../rules/membership/join-record.ts";
+import { hasUnheardMember, type Observation, toObservation } from "../rules/membership/liveness.ts";
+import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/membership/survey.ts";
+import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/membership/watch-learner.ts";
+import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
 /** The pause between two surveys. */
 export const POLL_MS = 1000;

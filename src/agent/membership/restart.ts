@@ -9,10 +9,10 @@ import {
   type ReturningMachine,
   rejectCopiedDisk,
   START,
-} from "../rules/decide-restart.ts";
-import { type Observation, toObservation } from "../rules/liveness.ts";
-import type { JoinLock, RunningCluster } from "../rules/survey.ts";
-import type { JoinClock } from "../support/wait-log.ts";
+} from "../rules/membership/decide-restart.ts";
+import { type Observation, toObservation } from "../rules/membership/liveness.ts";
+import type { JoinLock, RunningCluster } from "../rules/membership/survey.ts";
+import type { JoinClock } from "../rules/wait-log.ts";
 import { LOCK_TTL_SECONDS, POLL_MS } from "./replacement.ts";
 
 /** An election can make a survey fail. After failures for this long, the cluster counts as having no quorum. */

@@ -11,9 +11,9 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
-import { formatMemberLabel, listVoters } from "../rules/decide-join.ts";
-import { type AccessFailure, explainAccessFailure } from "../rules/explain-access-failure.ts";
-import { isLocalUrl } from "./checks/remote-urls.ts";
+import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
+import { type AccessFailure, explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
+import { isLocalUrl } from "../rules/remote-urls.ts";
 
 /** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;

@@ -1,7 +1,7 @@
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { classifyClientFailure } from "../member/classify-failure.ts";
-import { explainAccessFailure } from "../rules/explain-access-failure.ts";
+import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 const DENIALS = [
   "authFailed",

@@ -4,19 +4,19 @@ import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
 import { hasCode, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { AgentApi } from "../ports/agent-api.ts";
-import type { AgentNetwork } from "../ports/network.ts";
+import { withScope } from "../abort.ts";
+import { findMachines } from "../api/find-machines.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import type { AgentNetwork } from "../network.ts";
+import type { AgentApi } from "../rules/agent-api.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
-import type { Attempt, AttemptStep } from "../rules/attempt.ts";
 import { holdBackup } from "../rules/backups/held-backups.ts";
-import { confirmPlan, createLineage } from "../rules/confirm-plan.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
 import { GENERATION_REVISIONS } from "../rules/lineage.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
-import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery-request.ts";
-import type { LocalMachine } from "../state/local-machine.ts";
-import { withScope } from "../support/with-scope.ts";
-import { findMachines } from "./find-machines.ts";
+import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
+import { confirmPlan, createLineage } from "../rules/recovery/confirm-plan.ts";
+import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery/recovery-request.ts";
 
 /**
  * This machine's address in a survey. Calls to it bypass the network, so a recovery works even if the machine's own

@@ -4,12 +4,12 @@
  */
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Clock } from "../ports/machine.ts";
-import type { AgentNetwork } from "../ports/network.ts";
-import type { Attempt, AttemptStep } from "../rules/attempt.ts";
-import { sharesUrl } from "../rules/decide-join.ts";
+import type { Clock } from "../machine.ts";
+import type { AgentNetwork } from "../network.ts";
 import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
+import { sharesUrl } from "../rules/membership/decide-join.ts";
+import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
 import { joinNames } from "./format-plan.ts";
 
 const POLL_MS = 500;

@@ -3,15 +3,15 @@ import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
-import { nameSource } from "../rules/choose-source.ts";
-import type { FullPlan } from "../rules/confirm-plan.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
-import type { RecoveryDecision } from "../rules/plan-recovery.ts";
-import { formatTime, type RecoveryRequest } from "../rules/recovery-request.ts";
-import type { RecoverySource } from "../rules/recovery-source.ts";
+import { nameSource } from "../rules/recovery/choose-source.ts";
+import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
+import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
+import { formatTime, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
+import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
 import { describeSilence } from "../rules/silent-members.ts";
 
 const USERS_GO_BACK =

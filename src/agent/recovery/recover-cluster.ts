@@ -6,16 +6,20 @@ import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { NoAnswerError } from "../ports/agent-api.ts";
-import type { Attempt } from "../rules/attempt.ts";
+import { findMachines, type MachineHints } from "../api/find-machines.ts";
+import { NoAnswerError } from "../rules/agent-api.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
-import { createOrder, type FullPlan } from "../rules/confirm-plan.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
-import { planRecovery, type RecoveryDecision } from "../rules/plan-recovery.ts";
-import { formatCommand, formatExactCommand, type RecoveryRequest } from "../rules/recovery-request.ts";
+import type { Attempt } from "../rules/recovery/attempt.ts";
+import { createOrder, type FullPlan } from "../rules/recovery/confirm-plan.ts";
+import { planRecovery, type RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
+import {
+  formatCommand,
+  formatExactCommand,
+  type RecoveryRequest,
+} from "../rules/recovery/recovery-request.ts";
 import type { SilentMember } from "../rules/silent-members.ts";
-import { findMachines, type MachineHints } from "./find-machines.ts";
 import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
 import { formatPlan, formatSources, joinNames, listPlanWarnings } from "./format-plan.ts";
 

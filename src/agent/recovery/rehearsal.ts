@@ -3,13 +3,13 @@
  * plan checks everything else, because that depends on the chosen machine (`rules/turnover/check-joins.ts`).
  */
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
-import { checkReachable } from "../membership/checks/call-back.ts";
-import { checkNoProxy, tryProgram } from "../membership/checks/check-local-machine.ts";
-import type { InspectionQuery } from "../ports/agent-api.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import { checkReachable } from "../membership/call-back.ts";
+import { checkNoProxy, tryProgram } from "../membership/check-local-machine.ts";
+import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
-import { sharesUrl } from "../rules/decide-join.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import type { LocalMachine } from "../state/local-machine.ts";
+import { sharesUrl } from "../rules/membership/decide-join.ts";
 
 export class Rehearsal {
   readonly #local: LocalMachine;

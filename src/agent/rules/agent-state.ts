@@ -1,12 +1,12 @@
 /** The state that an agent keeps on its disk, and every rule that changes it. Each change is one atomic write. Pure. */
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./attempt.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
-import { hasMoved } from "./decide-restart.ts";
 import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts";
 import type { ClusterMembers, LastWrite } from "./machine-status.ts";
-import type { ReportHint } from "./recovery-request.ts";
+import { hasMoved } from "./membership/decide-restart.ts";
+import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./recovery/attempt.ts";
+import type { ReportHint } from "./recovery/recovery-request.ts";
 
 /**
  * How many aborted attempts an agent remembers. A frozen machine that was down during more aborts than this stays

@@ -3,9 +3,9 @@
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
-import { hasMoved } from "./decide-restart.ts";
 import { isReplaced } from "./lineage.ts";
 import { hasLeader, type MachineStatus } from "./machine-status.ts";
+import { hasMoved } from "./membership/decide-restart.ts";
 import { listData } from "./silent-members.ts";
 
 /** An election or a normal start takes less time than this. */

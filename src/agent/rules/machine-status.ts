@@ -4,13 +4,13 @@ import type { Problem } from "#lib/errors.ts";
 import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
-import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./attempt.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage } from "./lineage.ts";
 import type { LogPosition } from "./log-position.ts";
-import type { SecretStatus } from "./status/secret-status.ts";
-import type { DataFormat, ProgramVersion } from "./turnover/check-version.ts";
+import type { DataFormat, ProgramVersion } from "./membership/check-version.ts";
+import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./recovery/attempt.ts";
+import type { SecretStatus } from "./secret-status.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {

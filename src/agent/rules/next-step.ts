@@ -6,10 +6,10 @@ import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { AgentState } from "./agent-state.ts";
-import { describeLeft, type RestartDecision } from "./decide-restart.ts";
 import { isReplaced, type Lineage } from "./lineage.ts";
 import type { ClusterMembers, DataStatus } from "./machine-status.ts";
-import type { ReportHint } from "./recovery-request.ts";
+import { describeLeft, type RestartDecision } from "./membership/decide-restart.ts";
+import type { ReportHint } from "./recovery/recovery-request.ts";
 
 export interface MachineSituation {
   readonly state: AgentState;

@@ -4,7 +4,6 @@
  */
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { listAgentAddresses } from "./contact.ts";
-import { sharesUrl } from "./decide-join.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "./machine-status.ts";
 import {
   type ConnectionFailure,
@@ -12,6 +11,7 @@ import {
   mayBeMember,
   type PeerProbeResult,
 } from "./machine-survey.ts";
+import { sharesUrl } from "./membership/decide-join.ts";
 
 export interface SilentMember extends ReportedMember {
   /** The name, or else the ID. */

@@ -2,10 +2,10 @@
 import { isExpectedError } from "#lib/errors.ts";
 import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
-import type { Clock } from "../ports/machine.ts";
+import type { Clock } from "../machine.ts";
 import type { AnnouncementContent } from "../rules/choose-announcement.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
-import { sharesUrl } from "../rules/decide-join.ts";
+import { sharesUrl } from "../rules/membership/decide-join.ts";
 import type { TokenReader } from "./token-reader.ts";
 
 /** Renews early enough that one renewal can fail without the announcement expiring. */

@@ -6,7 +6,7 @@ import { SignedToken } from "#client/signed/signed-token.ts";
 import { isExpectedError, RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { AgentTokenSettings } from "../member/agent-settings.ts";
+import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";
 
 /**
  * Creates the token's client, but does not connect yet.

@@ -3,13 +3,13 @@
  * member dies.
  */
 import { EnvironmentError } from "#lib/errors.ts";
-import type { AgentSettings } from "../member/agent-settings.ts";
 import { openClusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
+import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { EtcdCluster } from "../membership/etcd-cluster.ts";
-import type { AskAgent, ClusterLocation } from "../ports/network.ts";
-import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/explain-access-failure.ts";
-import { withConnection } from "../support/with-connection.ts";
+import type { AskAgent, ClusterLocation } from "../network.ts";
+import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-access-failure.ts";
+import { withConnection } from "../with-connection.ts";
 
 /**
  * Checks that a new machine with these settings could replace a member. It changes nothing.

@@ -2,11 +2,11 @@
 import { setMaxListeners } from "node:events";
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
-import type { AgentSettings } from "../member/agent-settings.ts";
+import type { AgentContext, Upkeep } from "../agent-context.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import { readCluster } from "../member/read-cluster.ts";
+import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
-import type { AgentContext, Upkeep } from "../state/agent-context.ts";
 import { checkHealing } from "./check-healing.ts";
 import { openMaintenance } from "./open-maintenance.ts";
 import { runUpkeep, type UpkeepPorts } from "./run-upkeep.ts";

@@ -4,9 +4,9 @@ import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { hasSameMembers } from "#wire/signed/messages.ts";
+import type { HealthWatch } from "../rules/health/health-watch.ts";
 import type { MachineFault } from "../rules/machine-status.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
-import type { HealthWatch } from "./health-watch.ts";
 
 /** How often the local member is asked for the member list. */
 const POLL_MS = 2000;

@@ -2,10 +2,12 @@
 import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
-import type { Clock } from "../ports/machine.ts";
-import type { AskAgent, MemberNetwork } from "../ports/network.ts";
+import type { AgentContext } from "../agent-context.ts";
+import type { Clock } from "../machine.ts";
+import type { AskAgent, MemberNetwork } from "../network.ts";
 import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
 import { toPublicError } from "../rules/choose-announcement.ts";
+import type { MemberCheck } from "../rules/health/health-watch.ts";
 import {
   hasLeader,
   isLearnerMachine,
@@ -13,9 +15,7 @@ import {
   type MachineStatus,
   toMemberEvidence,
 } from "../rules/machine-status.ts";
-import type { AgentContext } from "../state/agent-context.ts";
-import { skipSilentAgents } from "../support/skip-silent-agents.ts";
-import type { MemberCheck } from "./health-watch.ts";
+import { skipSilentAgents } from "../rules/skip-silent-agents.ts";
 
 /** A member that was healthy gets a second chance after this pause, so that one lost packet does not change DNS. */
 const RECHECK_MS = 1000;

@@ -4,11 +4,11 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { AgentSettings } from "../member/agent-settings.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
+import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { withClusterErrors } from "../membership/with-cluster-errors.ts";
-import type { Maintenance } from "../ports/maintenance.ts";
-import { withConnection } from "../support/with-connection.ts";
+import { withConnection } from "../with-connection.ts";
+import type { Maintenance } from "./maintenance.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /** For the calls that go through the whole database. */

@@ -2,10 +2,10 @@
 import { EnvironmentError } from "#lib/errors.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { createLearnerProbe } from "../membership/checks/probe-learner.ts";
+import type { AgentContext } from "../agent-context.ts";
+import { createLearnerProbe } from "../membership/probe-learner.ts";
 import { Replacement } from "../membership/replacement.ts";
-import type { AgentContext } from "../state/agent-context.ts";
-import { withConnection } from "../support/with-connection.ts";
+import { withConnection } from "../with-connection.ts";
 
 const POLL_MS = 5000;
 

@@ -8,18 +8,22 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { adviseNearQuota, formatQuotaShare, getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
 import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
+import type { AgentContext } from "../agent-context.ts";
+import type { Clock } from "../machine.ts";
 import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/replacement.ts";
-import type { Clock } from "../ports/machine.ts";
-import type { Maintenance } from "../ports/maintenance.ts";
-import type { OpenCluster } from "../ports/network.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/decide-join.ts";
-import type { TimedSurvey } from "../rules/liveness.ts";
+import type { OpenCluster } from "../network.ts";
+import { decideDisarm } from "../rules/decide-disarm.ts";
 import {
   hasLeader,
   isLearnerMachine,
   type MachineStatus,
   type MemberStatus,
 } from "../rules/machine-status.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
+import type { TimedSurvey } from "../rules/membership/liveness.ts";
+import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
+import type { OtherMember } from "../rules/other-member.ts";
+import { RevisionHistory } from "../rules/revision-history.ts";
 import {
   checkRoomForCopy,
   chooseSuccessor,
@@ -27,14 +31,10 @@ import {
   mustWaitForBackup,
   needsDefragmentation,
   type PastDefragmentation,
-} from "../rules/space/decide-defragmentation.ts";
-import { decideDisarm } from "../rules/space/decide-disarm.ts";
-import type { OtherMember } from "../rules/space/other-member.ts";
-import { RevisionHistory } from "../rules/space/revision-history.ts";
-import { needsQuotaBack } from "../rules/turnover/watch-learner.ts";
-import type { AgentContext } from "../state/agent-context.ts";
-import { createWaitLog, type WaitLog } from "../support/wait-log.ts";
-import { withConnection } from "../support/with-connection.ts";
+} from "../rules/space.ts";
+import { createWaitLog, type WaitLog } from "../rules/wait-log.ts";
+import { withConnection } from "../with-connection.ts";
+import type { Maintenance } from "./maintenance.ts";
 
 /** The pause between two rounds: normally, while the NOSPACE alarm is raised or the member has no leader, and after a fault. */
 const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };

@@ -1,12 +1,13 @@
 /** `quorate backup`: takes a cluster's backups, lists them, and decrypts them. */
+
+import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
+import { backUpNow } from "#agent/backup/back-up-now.ts";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { backUpNow } from "#agent/operator/back-up-now.ts";
-import { collectBackups } from "#agent/operator/collect-backups.ts";
-import { findMachines, type MachineHints, readHints } from "#agent/recovery/find-machines.ts";
+import { collectBackups } from "#agent/rules/backups/collect-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
+import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime } from "#agent/rules/recovery-request.ts";
-import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
+import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";

@@ -1,8 +1,9 @@
 /** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
+
+import { listClientUrls } from "#agent/api/list-client-urls.ts";
+import { type LocatedCluster, locateCluster } from "#agent/api/locate-cluster.ts";
 import { isSecure } from "#agent/member/cluster-access.ts";
-import { listClientUrls } from "#agent/operator/list-client-urls.ts";
-import { type LocatedCluster, locateCluster } from "#agent/operator/locate-cluster.ts";
-import { writeCredentials } from "#agent/operator/write-credentials.ts";
+import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";

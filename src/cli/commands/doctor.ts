@@ -1,6 +1,6 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 
-import { openAgentAccess } from "#agent/operator/agent-access.ts";
+import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";

@@ -3,10 +3,14 @@
 import { existsSync } from "node:fs";
 import { constants } from "node:os";
 import { Agent } from "#agent/agent.ts";
-import { EtcdCommand } from "#agent/member/etcd-command.ts";
-import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { createJoinWording } from "#agent/member/join-wording.ts";
-import { type JoinCommand, readJoinCommand, WATCHDOG_MS_MIN } from "#agent/member/read-join-command.ts";
+import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
+import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
+import {
+  type JoinCommand,
+  readJoinCommand,
+  WATCHDOG_MS_MIN,
+} from "#agent/member/settings/read-join-command.ts";
 import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";

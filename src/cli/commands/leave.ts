@@ -1,11 +1,11 @@
 /** `quorate leave`: removes a member on purpose. */
 
-import { readStateFile } from "#agent/jobs/state-file.ts";
+import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/api/locate-cluster.ts";
+import { readStateFile } from "#agent/member/data/state-file.ts";
+import { confirmSize } from "#agent/membership/confirm-size.ts";
 import { removeMembers } from "#agent/membership/remove-members.ts";
-import { confirmSize } from "#agent/operator/confirm-size.ts";
-import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/operator/locate-cluster.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
-import { formatMemberLabel } from "#agent/rules/decide-join.ts";
+import { formatMemberLabel } from "#agent/rules/membership/decide-join.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

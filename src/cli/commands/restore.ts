@@ -1,7 +1,7 @@
 /** `quorate restore`: takes a cluster back to a backup, or fills it from another cluster's. */
 import { isAbsolute } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
+import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";

@@ -1,7 +1,7 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
-import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/assess-cluster.ts";
-import { formatTime } from "#agent/rules/recovery-request.ts";
+import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/health/assess-cluster.ts";
+import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";

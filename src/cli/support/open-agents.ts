@@ -1,6 +1,6 @@
 /** The flags with which an operator's command reaches the agents, and the client that is made from them. */
 import { isIPv6 } from "node:net";
-import { type AgentAccess, openAgentAccess } from "#agent/operator/agent-access.ts";
+import { type AgentAccess, openAgentAccess } from "#agent/api/operator-access.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";

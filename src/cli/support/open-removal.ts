@@ -1,9 +1,10 @@
 /** Prepares `quorate leave` or a shrink for a cluster whose members are known. */
+
+import { listClientUrls } from "#agent/api/list-client-urls.ts";
+import type { LocalAgent } from "#agent/api/local-agent.ts";
+import { explainCertificates, openMemberAccess } from "#agent/api/member-access.ts";
 import { isSecure, type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import type { Removal } from "#agent/membership/remove-members.ts";
-import { listClientUrls } from "#agent/operator/list-client-urls.ts";
-import type { LocalAgent } from "#agent/operator/local-agent.ts";
-import { explainCertificates, openMemberAccess } from "#agent/operator/member-access.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { printNote } from "./command.ts";
 

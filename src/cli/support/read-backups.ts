@@ -5,7 +5,7 @@ import type { BackupFormat } from "#agent/backup/backup-format.ts";
 import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
 import { openDestination } from "#agent/backup/open-destination.ts";
 import { assertNotFromCopy, findOriginal } from "#agent/rules/backups/find-original.ts";
-import { formatTime } from "#agent/rules/recovery-request.ts";
+import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseTemporaryName } from "#lib/files/write-file.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";

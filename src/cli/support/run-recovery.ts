@@ -1,10 +1,10 @@
 /** The parts that `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { readHints } from "#agent/recovery/find-machines.ts";
+import { createAbortableClock } from "#agent/abortable-clock.ts";
+import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
-import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
-import { createAbortableClock } from "#agent/support/abortable-clock.ts";
+import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import {

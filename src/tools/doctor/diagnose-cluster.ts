@@ -1,7 +1,7 @@
 /** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
 
+import type { AgentAccess } from "#agent/api/operator-access.ts";
 import { isSameMemberList } from "#agent/membership/verify-member.ts";
-import type { AgentAccess } from "#agent/operator/agent-access.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";

@@ -1,7 +1,7 @@
 /** The client certificate of a local cluster with mutual TLS, and the probes that use it. */
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import type { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";

@@ -5,14 +5,14 @@
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { runBackupJob } from "#agent/backup/jobs/run-backup-job.ts";
 import type { BackupStoreAccess } from "#agent/backup/open-store.ts";
-import { runBackupJob } from "#agent/jobs/run-backup-job.ts";
-import { DerivedAuthority } from "#agent/member/derived-authority.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
 import { assertNotFromCopy } from "#agent/rules/backups/find-original.ts";
-import { findBackup } from "#agent/rules/choose-source.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime } from "#agent/rules/recovery-request.ts";
+import { findBackup } from "#agent/rules/recovery/choose-source.ts";
+import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
+import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd/data-dir/restore-member.ts";
 import { foundCluster } from "#etcd/members/founding.ts";

@@ -12,7 +12,7 @@ import { AgentClient } from "#agent/api/agent-client.ts";
 import { getSocketPath } from "#agent/api/local-socket.ts";
 import { openOperatorTls, type PeerFiles } from "#agent/api/port-tls.ts";
 import { SIGNATURE_HEADER, Signer } from "#agent/api/signer.ts";
-import { type AgentApi, NoAnswerError } from "#agent/ports/agent-api.ts";
+import { type AgentApi, NoAnswerError } from "#agent/rules/agent-api.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";

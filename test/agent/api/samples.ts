@@ -1,12 +1,12 @@
 /** One value of each message at the agent's port, with every optional field. */
 
-import * as schemas from "#agent/api/schemas.ts";
-import type { InspectionQuery } from "#agent/ports/agent-api.ts";
+import type { InspectionQuery } from "#agent/rules/agent-api.ts";
 import type { AgentState, Greeting } from "#agent/rules/agent-state.ts";
-import type { Attempt } from "#agent/rules/attempt.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
-import type { RecoveryOrder } from "#agent/rules/recovery-request.ts";
+import type { Attempt } from "#agent/rules/recovery/attempt.ts";
+import type { RecoveryOrder } from "#agent/rules/recovery/recovery-request.ts";
+import * as schemas from "#agent/rules/schemas.ts";
 import type { Schema } from "#lib/schema.ts";
 
 const id = "a".repeat(32);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Replacement } from "#agent/membership/replacement.ts";
-import type { RunningCluster } from "#agent/rules/survey.ts";
+import type { RunningCluster } from "#agent/rules/membership/survey.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 const SURVEY_MS = 2000;

@@ -18,7 +18,7 @@ import {
   NOW,
   serve,
 } from "../rules/builders.ts";
-import { decide, type Machines, OTHER_CLUSTER, type PlanOptions, plan } from "../rules/plan.ts";
+import { decide, type Machines, OTHER_CLUSTER, type PlanOptions, plan } from "../rules/recovery/plan.ts";
 
 const ONE = [makeSurvivor(1)];
 const BACKUP = listBackups(makeBackup(90));

@@ -3,7 +3,6 @@
  * and bN in c2, which machine 1 has recovered from it.
  */
 import type { AgentState } from "#agent/rules/agent-state.ts";
-import type { OpenAttempt } from "#agent/rules/attempt.ts";
 import type { Contact } from "#agent/rules/contact.ts";
 import type { Lineage, ReplacedCluster } from "#agent/rules/lineage.ts";
 import type { DataContents, DataStatus, ListedBackup } from "#agent/rules/machine-status.ts";
@@ -13,7 +12,8 @@ import type {
   MachineSurvey,
   PeerProbeResult,
 } from "#agent/rules/machine-survey.ts";
-import type { ReportHint } from "#agent/rules/recovery-request.ts";
+import type { OpenAttempt } from "#agent/rules/recovery/attempt.ts";
+import type { ReportHint } from "#agent/rules/recovery/recovery-request.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 export const NOW = Date.parse("2026-01-31T12:00:00Z");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
+import { openDisk, RUNNING } from "#test/agent/backup/jobs/stored-machine.ts";
 import {
   buildCompare,
   buildDelete,

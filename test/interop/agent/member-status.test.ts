@@ -2,10 +2,10 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { readMemberStatus } from "#agent/member/member-status.ts";
 import { ReadProbe } from "#agent/member/read-probe.ts";
+import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import {

@@ -4,7 +4,7 @@ import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
-import type { ClusterLocation } from "#agent/ports/network.ts";
+import type { ClusterLocation } from "#agent/network.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -13,12 +13,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { findLocalAgent } from "#agent/api/local-agent.ts";
+import { openMemberAccess } from "#agent/api/member-access.ts";
+import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { writePortRecord } from "#agent/api/port-record.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
-import { openAgentAccess } from "#agent/operator/agent-access.ts";
-import { findLocalAgent } from "#agent/operator/local-agent.ts";
-import { openMemberAccess } from "#agent/operator/member-access.ts";
-import { writeCredentials } from "#agent/operator/write-credentials.ts";
+import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
 import { collectServiceFiles, restoreServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { readForeignFile, withPinnedFolder } from "#lib/files/foreign-files.ts";

@@ -1,6 +1,6 @@
 /** Machines that get each other's addresses, and founders with addresses that the others cannot reach. No operator helps. */
 import { expect, test } from "vitest";
-import { isParked } from "#agent/rules/decide-move.ts";
+import { isParked } from "#agent/rules/membership/decide-move.ts";
 import { must } from "#lib/assert.ts";
 import { rotateAddresses, usePrivateAddress } from "./faults.ts";
 import { foundingScenario, scenario } from "./script.ts";

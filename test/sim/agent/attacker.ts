@@ -2,13 +2,14 @@
  * An attacker who has the secret but no route to the machines. It signs messages, and responds to any machine that
  * dials it.
  */
-import type { AgentApi } from "#agent/ports/agent-api.ts";
-import type { ClusterLocation, OpenCluster } from "#agent/ports/network.ts";
+
+import type { ClusterLocation, OpenCluster } from "#agent/network.ts";
+import type { AgentApi } from "#agent/rules/agent-api.ts";
 import type { Greeting } from "#agent/rules/agent-state.ts";
-import type { Attempt, OpenAttempt } from "#agent/rules/attempt.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import { EMPTY_LOG } from "#agent/rules/log-position.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
+import type { Attempt, OpenAttempt } from "#agent/rules/recovery/attempt.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Data } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";

@@ -1,10 +1,11 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule and retention that keep them. */
-import { BackupError } from "#agent/backup/backup-error.ts";
-import { type BackupInfo, compareNewestFirst } from "#agent/backup/backup-info.ts";
-import { type BackupPort, selectRelevant } from "#agent/backup/backup-schedule.ts";
-import { selectExpired } from "#agent/backup/select-expired.ts";
+
+import type { AgentContext } from "#agent/agent-context.ts";
+import { BackupError } from "#agent/rules/backups/backup-error.ts";
+import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
+import { type BackupPort, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
+import { selectExpired } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import type { AgentContext } from "#agent/state/agent-context.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkBackup, checkBackupFailure } from "./checkers/backups-are-regular.ts";
 import { checkRemoval } from "./checkers/retention-is-safe.ts";

@@ -1,8 +1,8 @@
 /** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
 
+import type { AgentContext } from "#agent/agent-context.ts";
+import type { Machine } from "#agent/machine.ts";
 import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
-import type { Machine } from "#agent/ports/machine.ts";
-import type { AgentContext } from "#agent/state/agent-context.ts";
 import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepPorts } from "#agent/upkeep/run-upkeep.ts";

@@ -1,5 +1,5 @@
 /** Models an operator who acts on the codes of `quorate status`, and on nothing else. */
-import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
+import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import type { HealthCode } from "#wire/health/finding.ts";
 import type { Condition } from "./host.ts";
 import type { World } from "./world.ts";

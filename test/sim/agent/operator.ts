@@ -1,19 +1,20 @@
 /** A person at a laptop, who runs the real commands. */
+
+import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
+import { backUpNow } from "#agent/backup/back-up-now.ts";
+import { confirmSize } from "#agent/membership/confirm-size.ts";
 import { Departure } from "#agent/membership/departure.ts";
-import { backUpNow } from "#agent/operator/back-up-now.ts";
-import type { CollectedBackups } from "#agent/operator/collect-backups.ts";
-import { confirmSize } from "#agent/operator/confirm-size.ts";
-import type { AgentNetwork } from "#agent/ports/network.ts";
-import { findMachines, type MachineHints, readHints } from "#agent/recovery/find-machines.ts";
+import type { AgentNetwork } from "#agent/network.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
-import { assessCluster, type ClusterVerdict } from "#agent/rules/assess-cluster.ts";
-import type { FullPlan } from "#agent/rules/confirm-plan.ts";
+import type { CollectedBackups } from "#agent/rules/backups/collect-backups.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
+import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
-import type { RecoveryDecision } from "#agent/rules/plan-recovery.ts";
-import type { RecoveryRequest } from "#agent/rules/recovery-request.ts";
+import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
+import type { RecoveryDecision } from "#agent/rules/recovery/plan-recovery.ts";
+import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import type { SilentMember } from "#agent/rules/silent-members.ts";
-import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";

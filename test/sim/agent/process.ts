@@ -1,5 +1,5 @@
 /** A simulated process. Once it is killed, none of its promises settles, so its code simply never continues. */
-import type { Clock } from "#agent/ports/machine.ts";
+import type { Clock } from "#agent/machine.ts";
 import type { World } from "./world.ts";
 
 /** A machine, or the operator's laptop. */

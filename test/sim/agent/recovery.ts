@@ -3,7 +3,7 @@
  */
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
-import type { RecoveryOrder } from "#agent/rules/recovery-request.ts";
+import type { RecoveryOrder } from "#agent/rules/recovery/recovery-request.ts";
 import type { AgentState as Counter } from "./coverage.ts";
 import type { Cluster, Data } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";

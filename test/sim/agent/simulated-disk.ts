@@ -1,9 +1,10 @@
 /** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
-import { compareNewestFirst } from "#agent/backup/backup-info.ts";
-import type { BuildOptions, Disk } from "#agent/ports/disk.ts";
+
+import type { BuildOptions, Disk } from "#agent/disk.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
+import { compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
-import type { BackupOrigin } from "#agent/rules/recovery-request.ts";
+import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";

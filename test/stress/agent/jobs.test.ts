@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { runJob } from "#agent/jobs/run-job.ts";
-import { LEFT_KEY } from "#agent/rules/join-record.ts";
+import { runJob } from "#agent/backup/jobs/run-job.ts";
+import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import {
   KEY,
@@ -17,7 +17,7 @@ import {
   openDisk,
   RUNNING,
   storeMember,
-} from "#test/agent/jobs/stored-machine.ts";
+} from "#test/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -147,7 +147,7 @@ test("a job dies with its agent", async () => {
     const timer = setInterval(() => response.write(" "), 100);
     response.once("close", () => clearInterval(timer));
   });
-  const script = `import { runJob } from "#agent/jobs/run-job.ts";
+  const script = `import { runJob } from "#agent/backup/jobs/run-job.ts";
     await runJob("listBackups", ${JSON.stringify(LISTING)}, new AbortController().signal);`;
   const agent = spawn(process.execPath, ["--input-type=module", "--eval", script], { stdio: "inherit" });
   onTestFinished(() => void agent.kill("SIGKILL"));

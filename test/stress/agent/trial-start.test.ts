@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { EtcdCommand } from "#agent/member/etcd-command.ts";
 import { readProgramVersion } from "#agent/member/process/try-etcd.ts";
+import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 test("a process that a wrapper leaves behind does not hold up the member's start", {

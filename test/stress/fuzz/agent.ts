@@ -4,11 +4,11 @@
  */
 import { strictEqual } from "node:assert";
 import * as v from "valibot";
-import { AGENT_STATE, GREETING, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/api/schemas.ts";
 import { applyGreeting, EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { assessCluster } from "#agent/rules/assess-cluster.ts";
-import { planRecovery } from "#agent/rules/plan-recovery.ts";
-import { formatCommand } from "#agent/rules/recovery-request.ts";
+import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
+import { planRecovery } from "#agent/rules/recovery/plan-recovery.ts";
+import { formatCommand } from "#agent/rules/recovery/recovery-request.ts";
+import { AGENT_STATE, GREETING, MACHINE_STATUS, RECOVERY_ORDER } from "#agent/rules/schemas.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { SAMPLES } from "#test/agent/api/samples.ts";
 import { Random } from "#test/sim/random.ts";

@@ -5,7 +5,7 @@
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { type BuildInput, buildCluster } from "#agent/jobs/build-cluster.ts";
+import { type BuildInput, buildCluster } from "#agent/backup/jobs/build-cluster.ts";
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
@@ -18,7 +18,7 @@ import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
 import { walExists } from "#etcd/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/jobs/stored-machine.ts";
+import { NEW_CLUSTER, openDisk, RUNNING } from "#test/agent/backup/jobs/stored-machine.ts";
 import { buildDelete, buildPut, buildTxn, putOp } from "#test/etcd/state/mvcc/support/requests.ts";
 import {
   drawWrites,
@@ -40,7 +40,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
-vi.mock("#agent/jobs/run-job.ts", async (original) => ({
+vi.mock("#agent/backup/jobs/run-job.ts", async (original) => ({
   ...(await original<object>()),
   runJob: (_name: "buildCluster", input: BuildInput) => buildCluster(input),
 }));

@@ -8,13 +8,13 @@ import { describe, expect, type TestContext, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
-import { CertificateFiles } from "#agent/defaults/certificate-files.ts";
-import { readDefaultsRecord, writeDefaultsRecord } from "#agent/defaults/defaults-record.ts";
-import { getTlsPaths } from "#agent/defaults/tls-paths.ts";
-import { buildCluster } from "#agent/jobs/build-cluster.ts";
+import { buildCluster } from "#agent/backup/jobs/build-cluster.ts";
 import { type DataLocation, listAside, locateAside, locateStaged } from "#agent/member/data/data-location.ts";
 import { readData } from "#agent/member/data/read-data.ts";
+import { getTlsPaths } from "#agent/member/data/tls-paths.ts";
+import { readDefaultsRecord, writeDefaultsRecord } from "#agent/member/settings/defaults-record.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { verifyAs } from "#client/signed/verify-state.ts";
 import { PartialFile } from "#discovery/registry/sqlite/partial-file.ts";
@@ -31,8 +31,14 @@ import { createWal, openWal, walExists } from "#etcd/wal/wal.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { ClusterFile } from "#node/proxy/cluster-file.ts";
+import {
+  KEY,
+  NEW_CLUSTER,
+  OLD_CLUSTER,
+  openDisk,
+  storeMember,
+} from "#test/agent/backup/jobs/stored-machine.ts";
 import { collectBytes } from "#test/agent/backup/memory-destination.ts";
-import { KEY, NEW_CLUSTER, OLD_CLUSTER, openDisk, storeMember } from "#test/agent/jobs/stored-machine.ts";
 import { report } from "#test/discovery/support/signed-messages.ts";
 import { buildEntry, buildWalOptions, METADATA } from "#test/etcd/wal/support/logs.ts";
 import { writeNewFile, writePrivateFile } from "#wire/pki/key-files.ts";

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";

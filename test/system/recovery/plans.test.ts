@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openDisk, RUNNING, storeMember } from "#test/agent/jobs/stored-machine.ts";
+import { openDisk, RUNNING, storeMember } from "#test/agent/backup/jobs/stored-machine.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";

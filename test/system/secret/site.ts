@@ -1,7 +1,7 @@
 /** A discovery service and machines on loopback addresses of their own, each of which can be given any of two secrets. */
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
-import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
+import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually, observe, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";

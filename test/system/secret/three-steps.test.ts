@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { ETCDS, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";

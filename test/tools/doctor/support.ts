@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
-import { openAgentAccess } from "#agent/operator/agent-access.ts";
+import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import type { DiagnoseOptions } from "#tools/doctor/diagnose-cluster.ts";

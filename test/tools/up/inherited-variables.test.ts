@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
+import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
 import { dropSettings, HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { getAgentFolder } from "../agent-folder.ts";
+import { getAgentFolder } from "./agent-folder.ts";
 
 /** A data directory. An empty `walDir` means `member/wal`. */
 export interface DataLocation {

@@ -1,7 +1,7 @@
 /** Finds out whose data a member has, and whether its files prove that it cannot start. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { Disk } from "#agent/ports/disk.ts";
+import type { Disk } from "#agent/disk.ts";
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";

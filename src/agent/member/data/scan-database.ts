@@ -1,5 +1,5 @@
 /** Reads every item of a database, which proves that its structure is intact. */
-import { LEFT_KEY, parseLeft } from "#agent/rules/join-record.ts";
+import { LEFT_KEY, parseLeft } from "#agent/rules/membership/join-record.ts";
 import { BUCKETS } from "#etcd/storage/backend.ts";
 import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
 import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";

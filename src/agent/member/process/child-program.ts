@@ -1,18 +1,23 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
 
 import type { ChildProcess } from "node:child_process";
-import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/member-program.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
-import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
+import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { getAgentFolder } from "../agent-folder.ts";
-import { type EtcdCommand, type MemberLaunch, NO_QUOTA, type SuppliedSettings } from "../etcd-command.ts";
+import { getAgentFolder } from "../data/agent-folder.ts";
 import { openPeerPort } from "../member-status.ts";
-import type { JoinCommand } from "../read-join-command.ts";
+import {
+  type EtcdCommand,
+  type MemberLaunch,
+  NO_QUOTA,
+  type SuppliedSettings,
+} from "../settings/etcd-command.ts";
+import type { JoinCommand } from "../settings/read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
 import { detectHang } from "./detect-hang.ts";
 import { findProxyVariable } from "./find-proxy-variable.ts";

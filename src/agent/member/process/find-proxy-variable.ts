@@ -2,7 +2,7 @@
 
 import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
-import type { MemberLaunch } from "../etcd-command.ts";
+import type { MemberLaunch } from "../settings/etcd-command.ts";
 
 /**
  * Returns the name of the proxy variable that applies to `url`, spelled as it is set. It never returns the value, which

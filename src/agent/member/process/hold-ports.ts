@@ -1,7 +1,7 @@
 /** Listens on a member's ports before it runs, so that other machines can check that they reach them. */
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
-import type { MemberSettings } from "../agent-settings.ts";
+import type { MemberSettings } from "../settings/agent-settings.ts";
 
 /**
  * The greeting is neither HTTP nor TLS, so that nobody mistakes this machine for a dead member that used to have its

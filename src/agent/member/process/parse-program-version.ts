@@ -1,8 +1,8 @@
 /** Finds the version of the wrapped program in what it has printed, which also works through a script or `docker run`. */
-import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
+import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import { ETCD_RELEASES, type MinorVersion } from "#wire/proto/etcd-version.ts";
-import type { EtcdCommand } from "../etcd-command.ts";
+import type { EtcdCommand } from "../settings/etcd-command.ts";
 
 /** The output of `--version` and the log of etcd 3.4 have the first form, and the log of later releases has the second. */
 const ETCD_VERSION = /(?:etcd Version: |"etcd-version": ?")(3\.\d{1,3}\.[\w.+-]{1,26})/;

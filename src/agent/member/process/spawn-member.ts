@@ -6,7 +6,7 @@ import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { findProgram, requireProgram } from "#lib/files/find-program.ts";
 import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import { NO_DEBUGGER_FLAG } from "#lib/start-thread.ts";
-import type { MemberLaunch } from "../etcd-command.ts";
+import type { MemberLaunch } from "../settings/etcd-command.ts";
 
 const MAIN = join(PACKAGE_FOLDER, IS_BUILT ? "dist/main.js" : "src/main.ts");
 /** The command that `bin/quorate` runs for a node. */

@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TRIAL_FAILED } from "#agent/rules/choose-announcement.ts";
-import type { ProgramVersion } from "#agent/rules/turnover/check-version.ts";
+import { ExitErrorFinder, NO_ERROR } from "#agent/rules/exit-error.ts";
+import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { getErrorCode, RefusedError } from "#lib/errors.ts";
-import { getAgentFolder } from "../agent-folder.ts";
-import { type EtcdCommand, NO_QUOTA } from "../etcd-command.ts";
-import { ExitErrorFinder, NO_ERROR } from "./exit-error.ts";
+import { getAgentFolder } from "../data/agent-folder.ts";
+import { type EtcdCommand, NO_QUOTA } from "../settings/etcd-command.ts";
 import { getNodeVersion, parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 

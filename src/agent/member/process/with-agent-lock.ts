@@ -4,7 +4,7 @@ import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { getAgentFolder, getAgentLockPath } from "../agent-folder.ts";
+import { getAgentFolder, getAgentLockPath } from "../data/agent-folder.ts";
 import { stopOrphan } from "./orphan.ts";
 
 /**

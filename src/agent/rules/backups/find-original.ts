@@ -4,7 +4,7 @@
  */
 import { RefusedError } from "#lib/errors.ts";
 import type { ListedBackup } from "../machine-status.ts";
-import { formatTime } from "../recovery-request.ts";
+import { formatTime } from "../recovery/recovery-request.ts";
 
 export const MAY_BE_COPY =
   "two clusters have stored backups here, and the later one may only be a copy, as after a rehearsal with this join URL";

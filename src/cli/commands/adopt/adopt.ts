@@ -1,5 +1,5 @@
 /** `quorate adopt`: gives a running cluster a signed token, replaces its secret, or points an existing token at it. */
-import { BOTH_JOIN_URLS } from "#agent/rules/status/secret-status.ts";
+import { BOTH_JOIN_URLS } from "#agent/rules/secret-status.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { createSuccessor } from "#agent/token/create-successor.ts";
 import { formatSettings } from "#agent/token/format-settings.ts";

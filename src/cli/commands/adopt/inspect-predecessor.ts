@@ -1,10 +1,10 @@
 /** Finds the cluster whose secret is to be replaced, and what its new token inherits. */
-import { readHints } from "#agent/recovery/find-machines.ts";
-import { assessCluster } from "#agent/rules/assess-cluster.ts";
+import { readHints } from "#agent/api/find-machines.ts";
+import { decideTakeover } from "#agent/rules/decide-takeover.ts";
+import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
+import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { buildClusterStatusView } from "#agent/rules/status/cluster-status-view.ts";
 import type { Predecessor } from "#agent/token/create-successor.ts";
-import { decideTakeover } from "#agent/token/decide-takeover.ts";
 import { formatSettings } from "#agent/token/format-settings.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";

@@ -1,8 +1,9 @@
 /** Reads the member list from the members in `--endpoints`. */
+
+import { findLocalAgent } from "#agent/api/local-agent.ts";
+import { openMemberAccess } from "#agent/api/member-access.ts";
 import { openClientAccess } from "#agent/member/cluster-access.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
-import { findLocalAgent } from "#agent/operator/local-agent.ts";
-import { openMemberAccess } from "#agent/operator/member-access.ts";
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";

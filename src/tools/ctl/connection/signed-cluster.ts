@@ -1,11 +1,11 @@
 /** Connects `quorate ctl` to the cluster of a join URL. */
 import { setMaxListeners } from "node:events";
+import { listClientUrls } from "#agent/api/list-client-urls.ts";
+import { locateCluster } from "#agent/api/locate-cluster.ts";
+import { explainCertificates, type MemberAccess, openMemberAccess } from "#agent/api/member-access.ts";
+import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { classifyClientFailure } from "#agent/member/classify-failure.ts";
 import { isSecure } from "#agent/member/cluster-access.ts";
-import { openAgentAccess } from "#agent/operator/agent-access.ts";
-import { listClientUrls } from "#agent/operator/list-client-urls.ts";
-import { locateCluster } from "#agent/operator/locate-cluster.ts";
-import { explainCertificates, type MemberAccess, openMemberAccess } from "#agent/operator/member-access.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import { createTokenService } from "#client/http/token-service.ts";
 import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";

@@ -1,6 +1,6 @@
 /** Reports how far a machine has come in replacing a member or filling a vacancy. */
-import { formatMemberLabel, sharesUrl } from "#agent/rules/decide-join.ts";
-import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/join-record.ts";
+import { formatMemberLabel, sharesUrl } from "#agent/rules/membership/decide-join.ts";
+import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
 import type { HealthFacts } from "../collect/health.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";

@@ -1,6 +1,6 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
-import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/decide-join.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/membership/decide-join.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { formatId } from "#wire/proto/member-id.ts";

@@ -1,6 +1,6 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
 
-import { checkStoredVersion, type DataFormat } from "#agent/rules/turnover/check-version.ts";
+import { checkStoredVersion, type DataFormat } from "#agent/rules/membership/check-version.ts";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";

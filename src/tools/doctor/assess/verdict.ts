@@ -2,8 +2,8 @@
  * Gives a report one verdict on the cluster, from the best source that has answered: the agents, the members' client
  * URLs, or else the token.
  */
-import type { MachineHints } from "#agent/recovery/find-machines.ts";
-import { assessCluster } from "#agent/rules/assess-cluster.ts";
+import type { MachineHints } from "#agent/api/find-machines.ts";
+import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { Finding } from "#wire/health/finding.ts";

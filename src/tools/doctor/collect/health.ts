@@ -1,7 +1,7 @@
 /** Collects the status, members and metrics of a running cluster through its client URLs. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#agent/rules/join-record.ts";
+import { JOIN_RECORD_KEY, type JoinRecord, parseJoinRecord } from "#agent/rules/membership/join-record.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
 import type { ServerProbe } from "#tools/server-probe.ts";

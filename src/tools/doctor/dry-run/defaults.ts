@@ -1,7 +1,7 @@
 /** Completes a member's settings as `quorate join` would: with the join URL's token, and this machine's name and address. */
-import { wantsDefaults } from "#agent/defaults/default-settings.ts";
-import { prepareMachine } from "#agent/defaults/prepare-machine.ts";
-import type { JoinCommand } from "#agent/member/read-join-command.ts";
+import { wantsDefaults } from "#agent/member/settings/default-settings.ts";
+import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
+import { prepareMachine } from "#agent/prepare-machine.ts";
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";

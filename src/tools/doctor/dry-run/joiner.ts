@@ -1,9 +1,9 @@
 /** Performs a dry run of `quorate join`, with the member's own credentials. */
 
+import type { Explanation } from "#agent/dry-run.ts";
 import { explainJoin } from "#agent/explain-join.ts";
-import type { Explanation } from "#agent/explain-start.ts";
-import { type AgentSettings, toMemberSettings } from "#agent/member/agent-settings.ts";
-import type { JoinCommand } from "#agent/member/read-join-command.ts";
+import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
+import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { InspectedLaunch } from "../files/launch.ts";

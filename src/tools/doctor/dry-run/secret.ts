@@ -1,7 +1,7 @@
 /** Reads a join URL. Findings never quote it, because it contains the secret. */
 
 import { accessSync, constants } from "node:fs";
-import type { AgentTokenSettings } from "#agent/member/agent-settings.ts";
+import type { AgentTokenSettings } from "#agent/member/settings/agent-settings.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { getErrorCode } from "#lib/errors.ts";

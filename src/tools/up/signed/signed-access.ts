@@ -1,6 +1,6 @@
 /** The join URL of a signed local cluster. */
 import { readFileSync } from "node:fs";
-import { DerivedAuthority } from "#agent/member/derived-authority.ts";
+import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { inspectData } from "#agent/member/data/inspect-data.ts";
 import { readData } from "#agent/member/data/read-data.ts";
-import { LEFT_KEY } from "#agent/rules/join-record.ts";
-import { createDatabase, OLD_MEMBER, storeMember } from "#test/agent/jobs/stored-machine.ts";
+import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { createDatabase, OLD_MEMBER, storeMember } from "#test/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
 

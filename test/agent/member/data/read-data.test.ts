@@ -12,7 +12,7 @@ import {
   OLD_MEMBER,
   storeMember,
   toEntries,
-} from "#test/agent/jobs/stored-machine.ts";
+} from "#test/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";
 import { writeBbolt } from "#test/etcd/storage/support/files.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";

@@ -3,10 +3,10 @@ import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { setImmediate as yieldTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { EtcdCommand } from "#agent/member/etcd-command.ts";
-import { JOIN_FLAGS } from "#agent/member/join-flags.ts";
 import { ChildMember } from "#agent/member/process/child-member.ts";
-import { readJoinCommand } from "#agent/member/read-join-command.ts";
+import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
+import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
+import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 
 const INFO = '{"level":"info","msg":"applied"}\n';

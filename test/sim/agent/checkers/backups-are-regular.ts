@@ -2,9 +2,10 @@
  * A destination gets one backup per interval, a failed backup shows in the status, and a backup on request contains
  * every earlier write.
  */
-import type { BackupInfo } from "#agent/backup/backup-info.ts";
+
+import type { AgentContext } from "#agent/agent-context.ts";
+import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import type { AgentContext } from "#agent/state/agent-context.ts";
 import type { Backup } from "../backups.ts";
 import { hasWrite } from "../etcd/log.ts";
 import type { Host } from "../host.ts";

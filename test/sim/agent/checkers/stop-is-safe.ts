@@ -2,7 +2,7 @@
  * Whenever a machine says that it is safe to stop one more machine, its cluster would keep a quorum without any one of
  * its voters.
  */
-import type { Readiness } from "#agent/rules/readiness/assess-serving.ts";
+import type { Readiness } from "#agent/rules/health/readiness.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";

@@ -1,5 +1,5 @@
 /** `quorate status` calls no member or cluster healthy that does not serve, and no cluster down that does. */
-import type { ClusterVerdict } from "#agent/rules/assess-cluster.ts";
+import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import type { Host } from "../host.ts";
 import { Operator } from "../operator.ts";

@@ -1,6 +1,6 @@
 /** The calls with which an agent corrects the peer URLs in the member list. Each of them can be cut short. */
 import type { MovePorts } from "#agent/membership/update-peer-urls.ts";
-import { isParked } from "#agent/rules/decide-move.ts";
+import { isParked } from "#agent/rules/membership/decide-move.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Host } from "../host.ts";

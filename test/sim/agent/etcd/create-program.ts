@@ -1,7 +1,7 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
 
-import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ports/member-program.ts";
-import { parseMinor } from "#agent/rules/turnover/check-version.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/member-program.ts";
+import { parseMinor } from "#agent/rules/membership/check-version.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkNotTooNew } from "../checkers/agent-stays.ts";

@@ -1,5 +1,5 @@
 /** All logs of a run form one tree of immutable entries, so a log is just its last entry. */
-import type { JoinRecord } from "#agent/rules/join-record.ts";
+import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";

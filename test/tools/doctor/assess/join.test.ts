@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { JoinRecord } from "#agent/rules/join-record.ts";
+import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { assessJoinProgress } from "#tools/doctor/assess/join.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { storeMember } from "#test/agent/jobs/stored-machine.ts";
+import { storeMember } from "#test/agent/backup/jobs/stored-machine.ts";
 import { etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 

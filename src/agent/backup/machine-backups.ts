@@ -1,0 +1,131 @@
+/** Runs a machine's backup schedule while its member runs, and keeps the backup status in the agent's state. */
+import { RefusedError, toProblem } from "#lib/errors.ts";
+import type { AgentContext, BackupKeeper } from "../agent-context.ts";
+import type { BackupRequest } from "../rules/agent-api.ts";
+import type { AgentState } from "../rules/agent-state.ts";
+import { type BackupPort, BackupSchedule } from "../rules/backups/backup-schedule.ts";
+import { updateBackupStatus } from "../rules/backups/backup-status.ts";
+import { listHeldBackups } from "../rules/backups/held-backups.ts";
+import type { RetentionFacts } from "../rules/backups/retention.ts";
+import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
+import type { StateStore } from "../state-store.ts";
+
+type Local = Pick<AgentContext, "machine" | "token" | "askAgent" | "lineage" | "setFault"> & {
+  readonly store: Pick<StateStore, "current" | "remember">;
+};
+
+export class MachineBackups implements BackupKeeper {
+  readonly #local: Local;
+  #running: { readonly schedule: BackupSchedule; readonly signal: AbortSignal } | undefined;
+
+  constructor(local: Local) {
+    this.#local = local;
+  }
+
+  /** Returns the backup fields of the machine's status. @param clusterId The cluster of the machine's data. */
+  describe(
+    clusterId: string | undefined,
+    now: number,
+  ): Pick<MachineStatus, "backup" | "takesBackups" | "declinesBackups" | "heldBackups"> {
+    const { machine, store } = this.#local;
+    const { takesBackups, declinesBackups } = machine.policy;
+    // Without `--backup-to`, use the stored status even if it is for another cluster or secret. The machine must still
+    // report that its backups have stopped.
+    const known = takesBackups ? this.#recall(clusterId) : store.current.backup;
+    const heldBackups = listHeldBackups(store.current, now).map(({ name }) => name);
+    return {
+      takesBackups,
+      declinesBackups,
+      backup: declinesBackups ? undefined : known?.status,
+      heldBackups: heldBackups.length > 0 ? heldBackups : undefined,
+    };
+  }
+
+  /**
+   * Runs the backup schedule until the signal aborts, and rejects with its reason. Without `--backup-to`, it returns at
+   * once.
+   */
+  async run(
+    port: BackupPort,
+    { clusterId, intervalMs }: { readonly clusterId: string; readonly intervalMs: number },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { machine, store, token, setFault } = this.#local;
+    if (machine.policy.declinesBackups) store.remember((state) => ({ ...state, backup: undefined }));
+    if (!machine.policy.takesBackups) return;
+    const clock = machine.clock(signal);
+    const onLastBackup = (lastAt: number | undefined): void => {
+      signal.throwIfAborted();
+      const status = updateBackupStatus(
+        this.#recall(clusterId)?.status,
+        { lastAt, intervalMs },
+        clock.date(),
+      );
+      store.remember((state) => ({ ...state, backup: { clusterId, token: token.name, status } }));
+    };
+    // Store a due time now, so that backups become overdue even if the first listing hangs.
+    onLastBackup(this.#recall(clusterId)?.status.lastAt);
+    const schedule = new BackupSchedule(port, {
+      clusterId,
+      intervalMs,
+      clock,
+      onLastBackup,
+      onCurrent: () => setFault("backup", undefined),
+      onFailure: (error) => {
+        // A backup that ends because the member stops does not count as failed.
+        signal.throwIfAborted();
+        machine.logger.warn("the backup failed; the member keeps running, and quorate keeps trying", {
+          error,
+        });
+        setFault("backup", { code: "backup_failed", ...toProblem(error) });
+      },
+    });
+    this.#running = { schedule, signal };
+    await schedule.run();
+  }
+
+  /** Implements `AgentApi.backUp`. */
+  async takeNow(request: BackupRequest): Promise<ListedBackup> {
+    const { policy } = this.#local.machine;
+    if (!policy.takesBackups)
+      throw new RefusedError("backup_failed", "it has no destination for backups", {
+        advice: "start `quorate join` with --backup-to",
+      });
+    const running = this.#running;
+    const stopped = new RefusedError("not_running", "its member has stopped, or is still starting", {
+      advice: "see `quorate status`, and run the command again",
+    });
+    if (running === undefined || running.signal.aborted) throw stopped;
+    try {
+      return await running.schedule.takeNow(request);
+    } catch (error) {
+      throw running.signal.aborted ? stopped : error;
+    }
+  }
+
+  /**
+   * Returns the facts that backup retention needs. It also asks the other members for their held backups, because at
+   * first only the chosen machine knows of a restore.
+   */
+  async readRetentionFacts(): Promise<RetentionFacts> {
+    const { askAgent, lineage, store, machine } = this.#local;
+    const members = store.current.member?.members ?? [];
+    const statuses = await Promise.all(
+      members.map(({ id, peerUrls }) => askAgent({ id: BigInt(`0x${id}`), peerUrls })),
+    );
+    const now = machine.clock(new AbortController().signal).date();
+    return {
+      endedIds: lineage()?.replaces.flatMap(({ clusterId, isFinal }) => (isFinal ? [clusterId] : [])) ?? [],
+      heldNames: [
+        ...listHeldBackups(store.current, now).map(({ name }) => name),
+        ...statuses.flatMap((status) => status?.heldBackups ?? []),
+      ],
+    };
+  }
+
+  #recall(clusterId: string | undefined): AgentState["backup"] {
+    const { store, token } = this.#local;
+    const { backup } = store.current;
+    return backup?.clusterId === clusterId && backup?.token === token.name ? backup : undefined;
+  }
+}

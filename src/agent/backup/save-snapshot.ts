@@ -1,0 +1,69 @@
+/** Copies a member's snapshot to a local file, so that a slow destination does not hold the member's read transaction open. */
+import { statfsSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { writeFileDurably } from "#lib/files/write-file.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
+import { checkSnapshot, type DatabaseScan } from "../member/data/scan-database.ts";
+
+/**
+ * The space to leave free for the member's next log segments, of 64 MB each. A larger snapshot takes longer, so the
+ * reserve grows with it.
+ */
+const RESERVE_BYTES = { min: 64_000_000, max: 256_000_000 };
+
+/** A file system that the member writes to, and the number of copies of the snapshot that it will get. */
+export interface SharedDisk {
+  readonly folder: string;
+  readonly copies: number;
+}
+
+/**
+ * Lists the member's disks that a backup would use.
+ * @param file The snapshot's file.
+ * @param location The backup's destination. A directory need not exist yet.
+ */
+export function listSharedDisks(data: DataLocation, file: string, location: string): readonly SharedDisk[] {
+  const getDevice = (folder: string): number => statSync(findExistingFolder(folder)).dev;
+  const { snapshots, wal } = getDataPaths(data);
+  const own = new Map([wal, snapshots].map((folder) => [getDevice(folder), findExistingFolder(folder)]));
+  const written = [dirname(file), ...(location.startsWith("s3://") ? [] : [location])].map(getDevice);
+  return [...own]
+    .map(([device, folder]) => ({ folder, copies: written.filter((each) => each === device).length }))
+    .filter(({ copies }) => copies > 0);
+}
+
+/** Saves the snapshot, checks its hash, and reads all its keys. It fails before the copies fill one of the `disks`. */
+export async function saveSnapshot(
+  member: MemberConnection,
+  file: string,
+  disks: readonly SharedDisk[],
+  signal: AbortSignal,
+): Promise<DatabaseScan> {
+  await writeFileDurably(file, 0o600, receive(member, disks, signal));
+  return checkSnapshot(file);
+}
+
+async function* receive(member: MemberConnection, disks: readonly SharedDisk[], signal: AbortSignal) {
+  const stream = await member.stream(Maintenance.Snapshot, signal);
+  stream.write({});
+  stream.end();
+  let isChecked = false;
+  for await (const { blob, remainingBytes } of stream) {
+    if (!isChecked) for (const disk of disks) checkRoom(disk, blob.length + remainingBytes);
+    isChecked = true;
+    yield blob;
+  }
+}
+
+function checkRoom({ folder, copies }: SharedDisk, bytes: number): void {
+  const { bavail, bsize } = statfsSync(folder);
+  const needed = copies * bytes + Math.min(RESERVE_BYTES.min + bytes, RESERVE_BYTES.max);
+  if (needed <= bavail * bsize) return;
+  throw new Error(
+    `the member's disk needs ${formatHumanBytes(needed)} free, but has ${formatHumanBytes(bavail * bsize)} in ${folder}`,
+  );
+}

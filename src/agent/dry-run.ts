@@ -1,0 +1,152 @@
+/**
+ * Explains what a start would do and why, for `quorate join --dry-run` and doctor. It uses `chooseNextStep`, as the
+ * supervisor does, but changes nothing.
+ */
+
+import { must } from "#lib/assert.ts";
+import { formatProblem } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
+import { LocalMachine } from "./local-machine.ts";
+import type { Machine } from "./machine.ts";
+import { checkStartWithData } from "./membership/check-local-machine.ts";
+import { checkRestart } from "./membership/check-restart.ts";
+import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
+import { NewcomerChecks } from "./membership/newcomer-checks.ts";
+import { openFounding } from "./membership/open-founding.ts";
+import { POLL_MS, Replacement } from "./membership/replacement.ts";
+import { checkVersion } from "./rules/membership/check-version.ts";
+import {
+  decideJoin,
+  describeLiveness,
+  formatMemberLabel,
+  type JoinDecision,
+  sharesUrl,
+} from "./rules/membership/decide-join.ts";
+import { hasUnheardMember } from "./rules/membership/liveness.ts";
+import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
+import type { TokenReader } from "./token/token-reader.ts";
+import { withConnection } from "./with-connection.ts";
+
+/** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
+const SURVEYS_MAX = 10;
+
+export interface Explanation {
+  readonly type: JoinDecision["type"] | "bootstrap" | "start" | "exit" | "rejoin";
+  /** The decision, and then the state of each member. */
+  readonly lines: readonly string[];
+  /** True if the only reason not to join is that the cluster needs no more members. */
+  readonly isSurplus?: boolean;
+}
+
+/**
+ * Returns the decision that a start would reach now.
+ * @param asksVersion Whether to run the member's program, to compare its version with the cluster's.
+ * @throws the errors with which the start would fail.
+ */
+export function explainStart(
+  machine: Machine,
+  token: TokenReader,
+  signal: AbortSignal,
+  asksVersion: boolean,
+): Promise<Explanation> {
+  return explain(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
+}
+
+async function explain(
+  local: LocalMachine,
+  peers: PeersVerdict | undefined,
+  signal: AbortSignal,
+  asksVersion: boolean,
+): Promise<Explanation> {
+  const { store, data, token, machine } = local;
+  const step = chooseNextStep({ state: store.current, data, report: token.report, peers });
+  switch (step.type) {
+    case "install":
+      return { type: "start", lines: ["start with the data that a recovery has built"] };
+    case "run": {
+      const warnings = asksVersion && data !== undefined ? await checkStartWithData(local, data, signal) : [];
+      const lines = [`start with the data in ${data?.path}`, ...warnings.map((text) => `warning: ${text}`)];
+      return { type: "start", lines };
+    }
+    case "freeze":
+    case "wait":
+      return { type: "wait", lines: [`wait: ${step.reason}`] };
+    case "fail":
+    case "exit":
+      return { type: "exit", lines: [`do not start: ${formatProblem(step)}`] };
+    case "check": {
+      // After a real start, the reported cluster would soon call this machine. Use the report in place of that call.
+      await Promise.race([token.refresh(0), machine.clock(signal).sleep(2 * POLL_MS)]);
+      const check = {
+        data: must(data, () => "only data is checked"),
+        introduction: token.report,
+        isDry: true,
+      };
+      return explain(local, await checkRestart(local, check, signal), signal, asksVersion);
+    }
+    case "bootstrap": {
+      const next = await openFounding(local, machine.logger, signal).previewStep();
+      if (next.type === "join") return explain(local, { type: "founded" }, signal, asksVersion);
+      if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
+      const reason =
+        next.type === "found" ? "all founders have registered, including this machine" : next.reason;
+      return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
+    }
+    case "join": {
+      if (data === undefined) return explainJoin(local, step.target, signal, asksVersion);
+      const reason =
+        peers?.type === "rejoin" ? peers.reason : "a recovery has replaced this member's cluster";
+      return { type: "rejoin", lines: [`move the data aside, and join: ${reason}`] };
+    }
+    default:
+      return step satisfies never;
+  }
+}
+
+async function explainJoin(
+  local: LocalMachine,
+  target: JoinTarget,
+  signal: AbortSignal,
+  asksVersion: boolean,
+): Promise<Explanation> {
+  const { machine, askAgent } = local;
+  const network = machine.openMembers(askAgent, signal);
+  const checks = new NewcomerChecks(local, network, signal);
+  if (machine.policy.isProxy) {
+    await checks.checkProxy(listTargetMembers(target));
+    return { type: "full", lines: [`do not join: ${AS_PROXY}`] };
+  }
+  const clock = machine.clock(signal);
+  const cluster = openTarget(network, () => target);
+  const seen = await withConnection(cluster, signal, async () => {
+    const replacement = new Replacement(cluster, clock, machine.logger);
+    await replacement.observe();
+    for (let surveys = 2; ; surveys++) {
+      await clock.sleep(POLL_MS);
+      const last = await replacement.observe();
+      if (!hasUnheardMember(last) || surveys === SURVEYS_MAX) return last;
+    }
+  }).catch(async (error: unknown) => {
+    await checks.diagnose(listTargetMembers(target));
+    throw error;
+  });
+  await checks.checkSettings(seen);
+  if (seen.versions !== undefined && asksVersion)
+    checkVersion(await machine.member.readVersion(signal), seen.versions);
+  const newcomer = toNewcomer(machine, target.size);
+  const decision = decideJoin({ ...newcomer, replaceAfterMs: 0 }, seen, false);
+  const verbs = { wait: "wait", promote: "wait", full: "do not join", add: "join as an additional member" };
+  const headline =
+    decision.type === "remove"
+      ? `replace ${formatMemberLabel(decision.member)}, if it stays silent for ${formatDuration(newcomer.replaceAfterMs)}`
+      : `${verbs[decision.type]}: ${decision.reason}`;
+  const isDuplicate = seen.members.some(
+    (member) => member.name === newcomer.name || sharesUrl(member, newcomer),
+  );
+  const isFull = decideJoin({ ...newcomer, isSpare: false }, seen, false).type === "full";
+  return {
+    type: decision.type,
+    isSurplus: isFull && !isDuplicate,
+    lines: [headline, ...seen.members.map((member) => describeLiveness(member, seen))],
+  };
+}

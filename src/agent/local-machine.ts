@@ -1,0 +1,309 @@
+/** Everything that an agent knows about its own machine, and the status that it gives to others. */
+import { isExpectedError } from "#lib/errors.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { AddressBook } from "./address-book.ts";
+import type { AgentContext } from "./agent-context.ts";
+import { MachineBackups } from "./backup/machine-backups.ts";
+import type { Machine } from "./machine.ts";
+import type { MemberProcess } from "./member-program.ts";
+import type { AskAgent } from "./network.ts";
+import type { InspectionQuery } from "./rules/agent-api.ts";
+import { countUnpromoted, rememberMember } from "./rules/agent-state.ts";
+import { listAgentAddresses, toContact } from "./rules/contact.ts";
+import { toDataStatus } from "./rules/data-status.ts";
+import { isReplaced } from "./rules/lineage.ts";
+import {
+  type BackupListing,
+  type ClusterMembers,
+  type DataStatus,
+  hasLeader,
+  isKeepingUp,
+  isServing,
+  type MachineActivity,
+  type MachineFault,
+  type MachineStatus,
+  type MemberStatus,
+  type StoredData,
+} from "./rules/machine-status.ts";
+import { MemberFailures } from "./rules/member-failures.ts";
+import { sharesUrl } from "./rules/membership/decide-join.ts";
+import { describeSecret } from "./rules/secret-status.ts";
+import { StateStore } from "./state-store.ts";
+import type { TokenReader } from "./token/token-reader.ts";
+
+/** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
+const DAMAGED_MAX = 64;
+/** A defragmentation only explains a member that neither serves nor advances for this long. After that, it is stuck. */
+const DEFRAGMENTATION_IDLE_MS = 120_000;
+
+export class LocalMachine implements AgentContext {
+  readonly machine: Machine;
+  readonly token: TokenReader;
+  readonly store: StateStore;
+  readonly addresses: AddressBook;
+  readonly backups = new MachineBackups(this);
+  readonly failures: MemberFailures;
+  activity: MachineActivity = { type: "starting" };
+  driving: MachineStatus["driving"];
+  alarms: MachineStatus["alarms"];
+  isDefragmenting = false;
+  /** Whether the member was started without its quota. */
+  isQuotaLifted = false;
+  /** The supervisor sets this for each start of the member. */
+  restartMember: () => void = () => undefined;
+  isSavingBackup = false;
+  programVersion: MachineStatus["programVersion"];
+  introducedUrls: AgentContext["introducedUrls"];
+  readonly #signal: AbortSignal;
+  readonly #faults = new Map<MachineFault["kind"], MachineFault>();
+  #stored: StoredData | undefined;
+  #aside: readonly StoredData[] = [];
+  #process: MemberProcess | undefined;
+  #member: MemberStatus | undefined;
+  #reading: Promise<void> | undefined;
+  /** Since when the member has been paused for a defragmentation without a sign of progress. */
+  #idleSinceMs: number | undefined;
+  #listing:
+    | { readonly origin: string; readonly backups: Omit<BackupListing, "damaged"> | undefined }
+    | undefined;
+  #damagedBackups: readonly string[] = [];
+
+  /** Reads the disk, and writes nothing. @throws the errors of `Disk`. */
+  constructor(machine: Machine, token: TokenReader, signal: AbortSignal) {
+    this.machine = machine;
+    this.token = token;
+    this.store = new StateStore(machine);
+    this.addresses = new AddressBook(machine, this.store, token);
+    this.failures = new MemberFailures(machine.clock(signal).now);
+    this.#signal = signal;
+    // Do not read the data during an interrupted installation, which leaves parts of two data directories.
+    if (this.store.current.founding !== "install") this.readData();
+  }
+
+  get data(): DataStatus | undefined {
+    return this.#stored && toDataStatus(this.#stored, this.store.current);
+  }
+
+  /** The member's cluster, if the member kept up with it when it was last asked. */
+  get serving(): ClusterMembers | undefined {
+    return isKeepingUp({ data: this.#stored, member: this.#member }) ? this.#member?.cluster : undefined;
+  }
+
+  readonly lineage: AgentContext["lineage"] = () => {
+    const { lineage } = this.store.current;
+    return lineage?.clusterId === this.#identify()?.clusterId ? lineage : undefined;
+  };
+
+  readonly generation: AgentContext["generation"] = () => {
+    const { member } = this.store.current;
+    return (
+      this.lineage()?.generation ??
+      (member?.memberId === this.#identify()?.memberId ? member?.generation : undefined)
+    );
+  };
+
+  readonly countUnpromoted: AgentContext["countUnpromoted"] = (clusterId) =>
+    countUnpromoted(this.store.current, clusterId);
+
+  readonly restartWithQuota: AgentContext["restartWithQuota"] = () => {
+    this.machine.logger.info("restarting this new member to apply its quota, because it has caught up");
+    this.store.remember((state) => ({ ...state, liftsQuotaIn: undefined }));
+    this.restartMember();
+  };
+
+  readonly getFault: AgentContext["getFault"] = (kind) => this.#faults.get(kind);
+
+  readonly setFault: AgentContext["setFault"] = (kind, fault) => {
+    if (fault === undefined) this.#faults.delete(kind);
+    else this.#faults.set(kind, { kind, code: fault.code, problem: fault.problem, advice: fault.advice });
+  };
+
+  readonly askAgent: AskAgent = (member) => {
+    const memberId = formatId(member.id);
+    // Answer locally only while this machine's member runs. While it is down, this disk may be a copy, and a member
+    // with the same ID at another address would be the original.
+    if (this.#process !== undefined && this.#identify()?.memberId === memberId) return this.readStatus();
+    return this.askOtherAgent(member);
+  };
+
+  /** Asks at the member's own addresses, even if this machine runs a member with the same ID. */
+  readonly askOtherAgent: AskAgent = async (member) => {
+    const { agents, contact } = this.machine;
+    const memberId = formatId(member.id);
+    if (sharesUrl(member, contact)) return undefined;
+    const queryAgent = async (address: string): Promise<MachineStatus> => {
+      const status = await agents.connect(address, this.#signal).status();
+      if (status.data?.memberId !== memberId) throw new Error(`${address} has another member`);
+      return status;
+    };
+    const addresses = listAgentAddresses(this.addresses.withPort({ name: "", peerUrls: member.peerUrls }));
+    return Promise.any(addresses.map(queryAgent)).catch(() => undefined);
+  };
+
+  /** Reads the data again. Call it whenever the data has changed while no member runs. */
+  readData(): void {
+    this.#stored = this.machine.disk.readData();
+  }
+
+  /** Reads all of the stopped member's data, which finds damage that `readData` misses. */
+  async inspectData(signal: AbortSignal): Promise<void> {
+    const before = this.#stored;
+    const found = await this.machine.disk.inspectData(signal);
+    if (this.#stored === before && !found?.isUnreadable) this.#stored = found;
+  }
+
+  /**
+   * Inspects data that was moved aside or replaced, to find writes that a recovery has missed. This costs nothing on a
+   * machine without such data.
+   */
+  async inspectOldData(): Promise<void> {
+    this.#aside = await this.machine.disk.inspectAside(this.#signal);
+    const { clusterId, contents, damage } = this.#stored ?? {};
+    const isUnread = this.#process === undefined && contents === undefined && damage === undefined;
+    if (isUnread && isReplaced(this.store.current.lineage, clusterId)) await this.inspectData(this.#signal);
+  }
+
+  setProcess(process: MemberProcess | undefined): void {
+    this.#process = process;
+    this.alarms = undefined;
+    this.isDefragmenting = false;
+    this.introducedUrls = undefined;
+    this.#member = process && { role: "starting" };
+    this.#stored &&= { ...this.#stored, contents: undefined };
+    for (const kind of ["report", "healing", "backup", "space"] as const) this.#faults.delete(kind);
+  }
+
+  markBackupDamaged(name: string): void {
+    this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
+  }
+
+  /** Queries the member, and returns the machine's status. Concurrent callers share one query. */
+  async readStatus(): Promise<MachineStatus> {
+    this.#reading ??= this.#readMember().finally(() => (this.#reading = undefined));
+    await this.#reading;
+    return this.#describe(this.#stored);
+  }
+
+  /** Implements `AgentApi.inspect`. */
+  async inspect(query: InspectionQuery): Promise<MachineStatus> {
+    const { disk } = this.machine;
+    const [backups, aside, { member, found }] = await Promise.all([
+      this.#listBackups(query),
+      disk.inspectAside(this.#signal),
+      this.#inspectUnlessServing(),
+    ]);
+    this.#aside = aside;
+    // The data may have been replaced during the inspection.
+    const isCurrent =
+      found !== undefined && (found.memberId ?? this.#stored?.memberId) === this.#stored?.memberId;
+    return { ...this.#describe(isCurrent ? found : this.#stored), member, backups };
+  }
+
+  /** Inspects the data unless the member keeps up with a leader, in which case its files change too quickly to be read. */
+  async #inspectUnlessServing(): Promise<{
+    member: MemberStatus | undefined;
+    found?: StoredData | undefined;
+  }> {
+    const { data, member } = await this.readStatus();
+    if (isKeepingUp({ data, member })) return { member };
+    const found = await this.machine.disk.inspectData(this.#signal);
+    return { member: this.#member, found };
+  }
+
+  async #listBackups({ origin, reusesListing }: InspectionQuery): Promise<BackupListing | undefined> {
+    const key = `${origin?.location} ${origin?.keys?.token}`;
+    if (!reusesListing || this.#listing?.origin !== key) {
+      const backups = await this.machine.disk.listBackups(origin, this.#signal).then(
+        (found) => found && { found },
+        (error: unknown) => {
+          if (!isExpectedError(error)) throw error;
+          return { found: [], problem: error.message };
+        },
+      );
+      this.#listing = { origin: key, backups };
+    }
+    const { backups } = this.#listing;
+    return backups && { ...backups, damaged: this.#damagedBackups };
+  }
+
+  async #readMember(): Promise<void> {
+    const process = this.#process;
+    const status = await process?.readStatus();
+    if (status === undefined || process !== this.#process) return;
+    if (isServing(status)) this.failures.clear();
+    const stored = this.#identify();
+    const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
+    this.#member = {
+      ...status,
+      cluster: status.cluster && { ...status.cluster, members },
+      ...(this.isQuotaLifted && { isQuotaLifted: true, quotaBytes: this.machine.policy.quotaBytes }),
+    };
+    if (stored?.clusterId === undefined || stored.memberId === undefined || members.length === 0) return;
+    // Prefer the list of a member that has a leader. One that is still replaying its log lists the members of an
+    // earlier time.
+    if (hasLeader(status) || stored.members.length === 0) this.#stored = { ...stored, members };
+    const seen = { clusterId: stored.clusterId, memberId: stored.memberId, members };
+    if (hasLeader(status)) this.store.remember((state) => rememberMember(state, seen, this.token.report));
+  }
+
+  /**
+   * Returns the stored data. A new member only creates its data some time after its start, so this keeps looking for
+   * the IDs until they exist.
+   */
+  #identify(): StoredData | undefined {
+    const { disk } = this.machine;
+    if (this.#process === undefined || this.#stored !== undefined) return this.#stored;
+    this.#stored = disk.readIdentity();
+    if (this.#stored !== undefined) disk.mark.remove();
+    return this.#stored;
+  }
+
+  /** Returns the value of `MachineStatus.isDefragmenting`. */
+  #checkDefragmentation(nowMs: number): boolean {
+    const member = this.#member;
+    const isPaused = this.isDefragmenting || member?.isDefragmenting === true;
+    const isIdle = isPaused && !isServing(member) && !member?.isAdvancing;
+    this.#idleSinceMs = isIdle ? (this.#idleSinceMs ?? nowMs) : undefined;
+    return isPaused && nowMs - (this.#idleSinceMs ?? nowMs) < DEFRAGMENTATION_IDLE_MS;
+  }
+
+  #describe(stored: StoredData | undefined): MachineStatus {
+    const { contact, instance, version, disk, policy } = this.machine;
+    const clock = this.machine.clock(this.#signal);
+    const state = this.store.current;
+    const { lineage, attempts, aborted, attemptedGeneration } = state;
+    const data = stored && toDataStatus(stored, state);
+    const isTokenBehind = isReplaced(lineage, this.token.report?.clusterId);
+    return {
+      ...toContact(contact),
+      instance,
+      activity: this.activity,
+      failure: this.failures.current,
+      protection: this.machine.protection,
+      data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
+      aside: this.#aside.map((each) => toDataStatus(each, state)),
+      member: this.#member,
+      isUnpromoted: this.countUnpromoted(data?.clusterId) > 0 || undefined,
+      isDefragmenting: this.#checkDefragmentation(clock.now()),
+      faults: [...this.#faults.values()],
+      alarms: hasLeader(this.#member) ? this.alarms : undefined,
+      contacts: this.addresses.listCallers(clock.now()),
+      size: (isTokenBehind ? undefined : this.token.size) ?? lineage?.size,
+      lineage,
+      attemptedGeneration,
+      attempts,
+      aborted,
+      driving: this.driving,
+      ...this.backups.describe(data?.clusterId, clock.date()),
+      managesSpace: policy.managesSpace,
+      secrets: [this.token, this.token.previous].flatMap((each) =>
+        each ? describeSecret(each.name, each.report) : [],
+      ),
+      version,
+      programVersion: this.programVersion,
+      freeBytes: disk.getFreeBytes(),
+      freeWalBytes: disk.getFreeWalBytes(),
+      time: clock.date(),
+    };
+  }
+}

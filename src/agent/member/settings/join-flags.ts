@@ -1,0 +1,109 @@
+/** The flags of `quorate join`, which `quorate doctor` also reads. */
+
+import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
+import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
+import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
+import {
+  boolean,
+  choice,
+  duration,
+  type FlagValues,
+  integer,
+  type MergedGroups,
+  text,
+  withoutVariable,
+} from "#lib/flags/flags.ts";
+import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
+import { parseHostPort } from "#lib/flags/parse-host-port.ts";
+import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
+import { ACCESS_FLAGS } from "../cluster-access.ts";
+
+export type JoinValues = FlagValues<MergedGroups<typeof JOIN_FLAGS>>;
+
+const WEEK_MS = 7 * 86_400_000;
+
+export const JOIN_FLAGS = {
+  Joining: {
+    discovery: text(
+      "join URL or discovery URL; defaults to QUORATE_JOIN_URL, or to etcd's own --discovery or --discovery-token",
+      "",
+      "URL",
+    ),
+    ...SECRET_FLAGS,
+    "replace-after": duration(
+      "how long a member must be silent or keep exiting, or a learner make no progress, before it is replaced",
+      "5m",
+      1000,
+      WEEK_MS,
+    ),
+    "discovery-fallback": choice(
+      "action to take if the cluster is full and no member is dead",
+      ["proxy", "exit", "wait"],
+      "exit",
+    ),
+    "join-only": boolean("never found a cluster, only join a running one; needs a join URL"),
+    rejoin: boolean(
+      "if the data is damaged, or belongs to another cluster or a removed member, move it aside and join as a new member; needs a join URL",
+    ),
+    "allow-less-protection": boolean(
+      "join even if this member lacks the TLS or client authentication that the other members have",
+    ),
+    "agent-port": integer(
+      "HTTPS port for the other agents and for `quorate status`; needs a join URL",
+      DEFAULT_AGENT_PORT,
+      1,
+      65_535,
+    ),
+    "listen-status": {
+      ...text(
+        "address that serves /readyz, /safe-to-stop and the agent's /metrics over plain HTTP, such as 0.0.0.0:2385; needs a join URL",
+        "",
+        "HOST:PORT",
+      ),
+      fallback: undefined,
+      parse: (given: string) => (given === "" ? undefined : parseHostPort(given)),
+    },
+    watchdog: duration(
+      "restart the member if it hangs for this long, or exit if there is no join URL; 0s disables the check. Without this flag, systemd's WatchdogSec= applies",
+      "0s",
+      0,
+      WEEK_MS,
+    ),
+    "name-server": NAME_SERVER_FLAG,
+    "dry-run": boolean("print what a start would do and why, without changing anything"),
+  },
+  "This machine": {
+    address: text(
+      "address, network or interface to advertise, and the only one to listen on; by default, advertise the address that routes to the cluster, and listen on all",
+      "",
+      "ADDRESS",
+    ),
+    // These two flags have no QUORATE_ variable: etcd has its own, and QUORATE_DATA_DIR already names the discovery
+    // service's directory.
+    name: withoutVariable(
+      text(
+        "name of the member, unless an etcd setting such as ETCD_NAME gives one; defaults to the host name",
+        "",
+        "NAME",
+      ),
+    ),
+    "data-dir": withoutVariable(
+      text(
+        "data directory, unless an etcd setting such as ETCD_DATA_DIR gives one; defaults to NAME.etcd with --name, and otherwise to default.etcd",
+        "",
+        "DIR",
+      ),
+    ),
+  },
+  Backups: BACKUP_FLAGS,
+  Space: {
+    "manage-space": boolean(
+      "defragment the member, and disarm the NOSPACE alarm once there is room; only with a join URL",
+      true,
+    ),
+  },
+  "Member API": ACCESS_FLAGS,
+  "Discovery service": DISCOVERY_TLS_FLAGS,
+  Logging: { "log-format": LOG_FORMAT_FLAG },
+};

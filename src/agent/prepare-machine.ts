@@ -1,0 +1,164 @@
+/** Completes the settings of a machine with a join URL, before anything else uses them. */
+
+import { globSync } from "node:fs";
+import { hostname } from "node:os";
+import { join, resolve } from "node:path";
+import type { SignedToken } from "#client/signed/signed-token.ts";
+import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { getAgentFolder } from "./member/data/agent-folder.ts";
+import { describeData } from "./member/data/read-data.ts";
+import type { AgentSettings } from "./member/settings/agent-settings.ts";
+import { applyDefaults } from "./member/settings/apply-defaults.ts";
+import { findGivenHost, listPeerUrls, wantsDefaults } from "./member/settings/default-settings.ts";
+import { findAddress, type StartContext } from "./member/settings/find-address.ts";
+import { type PreviousRun, readPreviousRun } from "./member/settings/previous-run.ts";
+import type { JoinCommand } from "./member/settings/read-join-command.ts";
+import { CertificateKeeper } from "./tls/certificate-keeper.ts";
+import { DryRunFiles } from "./tls/dry-run-files.ts";
+import { withOwnCredentials } from "./tls/own-credentials.ts";
+import { findTokenKey } from "./token/open-token.ts";
+import { tryQueryService } from "./token/try-query-service.ts";
+
+export interface PreparedMachine {
+  readonly command: JoinCommand;
+  /** The chosen settings, to show to the operator. Undefined if etcd's settings stay as they are. */
+  readonly chosen: Readonly<Record<string, string>> | undefined;
+  /**
+   * Creates the files that the command names, and keeps them current until the signal aborts. A real start must hold the
+   * agent's lock. A dry run's files are temporary, and the abort removes them. @throws RefusedError, EnvironmentError
+   */
+  readonly issue: () => Promise<void>;
+}
+
+/**
+ * Chooses the name, the address and the other defaults. It writes nothing to the data directory.
+ * @throws UsageError, EnvironmentError, or the signal's reason.
+ */
+export async function prepareMachine(given: JoinCommand, context: StartContext): Promise<PreparedMachine> {
+  const { etcd, settings } = given;
+  if (!wantsDefaults(etcd)) return keepSettings(given, "etcd's settings have their own peer URLs");
+  const { dataDir } = settings.member;
+  const previousRun = readPreviousRun(settings.member);
+  if (previousRun.isPlain && listPeerUrls(etcd).length === 0) {
+    const reason = `the member in ${dataDir} has run without TLS so far`;
+    context.logger.warn("keeping etcd's own defaults, which are unencrypted", { reason });
+    return keepSettings(given, reason);
+  }
+  const { chosen, reason, warning } = await locate(given, previousRun, context);
+  if (warning !== undefined)
+    context.logger.warn("check this machine's address, and set --address if it is wrong", {
+      reason: warning,
+    });
+  const { address, device } = chosen;
+  const name = etcd.readSetting("name") || previousRun.name || hostname();
+  const key = findTokenKey(settings.token);
+  warnOfMistakes(given, previousRun, key, context.logger);
+
+  const folder = join(getAgentFolder(dataDir), "tls");
+  // With a damaged join URL, a dry run uses the last start's files, as the start would.
+  const temporary = context.isDry && key !== undefined ? new DryRunFiles(key, context.signal) : undefined;
+  const command = withOwnCredentials(
+    applyDefaults(given, { name, address, tlsFolder: temporary?.folder ?? folder }),
+  );
+  const record = { token: "", domains: {}, ...previousRun.record, name, address, device };
+  return {
+    command,
+    chosen: { name, address: `${address}, because ${reason}`, ...describeSettings(command, folder) },
+    async issue() {
+      if (context.isDry) await temporary?.write(command.settings.member);
+      else await new CertificateKeeper(command.settings, folder, record, context).start(previousRun.hasData);
+    },
+  };
+}
+
+function keepSettings(command: JoinCommand, reason: string): PreparedMachine {
+  if (command.address !== "")
+    throw new UsageError(`--address would have no effect, because ${reason}`, {
+      advice: "remove --address (QUORATE_ADDRESS), and put the address in etcd's URLs",
+    });
+  return { command: withOwnCredentials(command), chosen: undefined, issue: () => Promise.resolve() };
+}
+
+async function locate(
+  { etcd, settings, address: wanted }: JoinCommand,
+  previousRun: PreviousRun,
+  context: StartContext,
+): ReturnType<typeof findAddress> {
+  const address = findGivenHost(etcd);
+  if (wanted === "" && address !== undefined)
+    return { type: "use", chosen: { address, device: "" }, reason: "it is in the peer URL" };
+  const readPeerUrls = async (): Promise<readonly string[] | undefined> =>
+    previousRun.hasData
+      ? listStoredPeers(settings)
+      : tryQueryService(settings.token, context.signal, readReportedPeers);
+  return findAddress({ wanted, last: previousRun.address, readPeerUrls }, context);
+}
+
+function listStoredPeers({ member }: AgentSettings): readonly string[] {
+  try {
+    const { members = [], memberId } = describeData(member) ?? {};
+    return members.filter(({ id }) => id !== memberId).flatMap(({ peerUrls }) => peerUrls);
+  } catch (error) {
+    // The supervisor reports data that cannot be read.
+    if (isExpectedError(error)) return [];
+    throw error;
+  }
+}
+
+async function readReportedPeers(token: SignedToken): Promise<readonly string[]> {
+  try {
+    const { report, registrations } = await token.read();
+    return (report?.members ?? registrations).flatMap(({ peerUrls }) => peerUrls);
+  } catch (error) {
+    // Waiting would not help, and the supervisor explains an unknown or deleted token.
+    if (error instanceof RefusedError) return [];
+    throw error;
+  }
+}
+
+/**
+ * Warns if the secret has changed, or if there is data under another name. Either mistake would otherwise only show as
+ * a member that never manages to join.
+ */
+function warnOfMistakes(
+  { etcd }: JoinCommand,
+  previousRun: PreviousRun,
+  key: TokenKey | undefined,
+  logger: Logger,
+): void {
+  const lastToken = previousRun.hasData ? previousRun.record?.token : undefined;
+  // Accept the previous token too: a machine that ran with two secrets may go back to the older one.
+  const lastTokens = [lastToken, ...Object.keys(previousRun.record?.domains ?? {})];
+  if (key !== undefined && lastToken !== undefined && !key.matchesAny(lastTokens))
+    logger.warn(
+      "this member last ran with another secret, so the members that still use that secret will reject it; " +
+        "check the join URL, or put the old one in QUORATE_PREVIOUS_JOIN_URL if you are replacing the secret",
+    );
+  const others = previousRun.hasData || etcd.readSetting("data-dir") !== "" ? [] : globSync("*.etcd/member");
+  if (others.length > 0)
+    logger.warn(
+      "starting without data, although there is data under another name; to use it, set --data-dir",
+      {
+        found: others.map((path) => resolve(path, "..")),
+      },
+    );
+}
+
+function describeSettings(
+  { etcd, settings: { member } }: JoinCommand,
+  folder: string,
+): Record<string, string> {
+  const describeTls = (isDerived: boolean): string =>
+    isDerived ? `mutual, with certificates in ${folder}` : "as in etcd's settings";
+  return {
+    "data-dir": resolve(member.dataDir),
+    "peer-urls": member.advertisePeerUrls.join(","),
+    "client-urls": member.advertiseClientUrls.join(","),
+    "listen-urls": [...member.listenPeerUrls, ...member.listenClientUrls].map(({ text }) => text).join(","),
+    "peer-tls": describeTls(member.derivedTls.peer),
+    "client-tls": describeTls(member.derivedTls.client),
+    "auto-compaction-retention": etcd.readSetting("auto-compaction-retention") || "0",
+  };
+}

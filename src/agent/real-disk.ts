@@ -1,0 +1,375 @@
+/** Implements `Disk` with a real data directory. The methods are described there. */
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readdirSync,
+  rmdirSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
+import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
+import {
+  EnvironmentError,
+  getErrorMessage,
+  hasCode,
+  isExpectedError,
+  RefusedError,
+  toProblem,
+} from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { syncPath } from "#lib/files/sync-directory.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { deriveBackupKeys } from "./backup/backup-format.ts";
+import { runBackupJob } from "./backup/jobs/run-backup-job.ts";
+import { JOB_MEMORY_MIB, runJob } from "./backup/jobs/run-job.ts";
+import type { BackupStoreAccess } from "./backup/open-store.ts";
+import type { BuildOptions, Disk } from "./disk.ts";
+import { installStaged } from "./install-staged.ts";
+import { getAgentFolder } from "./member/data/agent-folder.ts";
+import {
+  type DataLocation,
+  findExistingFolder,
+  listAside,
+  locateAside,
+  locateStaged,
+} from "./member/data/data-location.ts";
+import { withDiskErrors } from "./member/data/disk-errors.ts";
+import { clearData } from "./member/data/move-data-aside.ts";
+import { hasUnusedLog, readData, readIdentity } from "./member/data/read-data.ts";
+import { statData } from "./member/data/stat-data.ts";
+import { readStateFile, writeStateFile } from "./member/data/state-file.ts";
+import { raceWithAbort } from "./race-with-abort.ts";
+import type { AgentState } from "./rules/agent-state.ts";
+import { BackupError } from "./rules/backups/backup-error.ts";
+import type { ListedBackup, StoredData } from "./rules/machine-status.ts";
+import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
+import { tryMoves } from "./try-moves.ts";
+
+export interface MachineDiskOptions extends DataLocation {
+  readonly token: string;
+  /** Empty without `--backup-to`. */
+  readonly backupTo: string;
+  /** The member's `--quota-backend-bytes`. A new database above it gets a warning. */
+  readonly quotaBytes?: number | undefined;
+  /** Called only for backups, because a member starts even with a wrong secret. */
+  readonly openKey: () => TokenKey;
+  readonly logger: Logger;
+}
+
+/** A recovery waits for the listing, and must not wait long for a bucket that is gone. */
+const LIST_STALL_MS = 10_000;
+/** A disk counts as hung if it takes this long to create and remove a few folders. */
+const HUNG_MS = 20_000;
+/**
+ * Enough for more than a year of hourly backups. A longer listing fails, because truncating it could hide the wanted
+ * backup.
+ */
+const LISTED_MAX = 10_000;
+/**
+ * A replay keeps an index of all revisions in memory. With tiny values, that index is several times as large as the
+ * files.
+ */
+const MEMORY_PER_STORED_BYTE = 6;
+
+export class MachineDisk implements Disk {
+  readonly mark: Disk["mark"];
+  readonly #options: MachineDiskOptions;
+  readonly #own: DataLocation;
+  readonly #staged: DataLocation;
+  readonly #workFolder: string;
+  readonly #fetched: string;
+  /** The last inspection of each data directory, by its path. */
+  readonly #inspected = new Map<
+    string,
+    { readonly fingerprint: string; readonly data: StoredData | undefined }
+  >();
+  #triedMoves: Promise<void> | undefined;
+
+  constructor(options: MachineDiskOptions) {
+    const { dataDir, walDir } = options;
+    this.#options = options;
+    this.#own = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
+    this.#staged = locateStaged(this.#own);
+    this.#workFolder = join(getAgentFolder(dataDir), "work");
+    this.#fetched = join(this.#workFolder, "backup.db");
+    this.mark = openMark(options);
+  }
+
+  readState(): AgentState {
+    return readStateFile(this.#own.dataDir);
+  }
+
+  writeState(state: AgentState): void {
+    writeStateFile(this.#own.dataDir, state);
+  }
+
+  getFreeBytes(): number {
+    return measureFreeBytes(this.#own.dataDir);
+  }
+
+  getFreeWalBytes(): number | undefined {
+    // The new log is staged beside the old one, in a folder that a new machine has yet to create.
+    const folder = findExistingFolder(dirname(this.#staged.walDir));
+    try {
+      return statSync(folder).dev === statSync(this.#own.dataDir).dev ? undefined : measureFreeBytes(folder);
+    } catch {
+      return undefined;
+    }
+  }
+
+  readData(): StoredData | undefined {
+    try {
+      return this.#isUnstartedFounder() ? undefined : readData(this.#own);
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      // If the log says whose data this is, let the member try. It may be able to repair what the agent may only read,
+      // and otherwise its own error is the better one.
+      const identity = readIdentity(this.#own);
+      if (identity === undefined) return describeUnreadable(this.#own, error);
+      this.#options.logger.warn("cannot check the member's data before its start", { error });
+      return identity;
+    }
+  }
+
+  readIdentity(): ReturnType<Disk["readIdentity"]> {
+    return this.#isUnstartedFounder() ? undefined : readIdentity(this.#own);
+  }
+
+  inspectData(signal: AbortSignal): Promise<StoredData | undefined> {
+    return this.#inspect(this.#own, signal);
+  }
+
+  async inspectAside(signal: AbortSignal): Promise<readonly StoredData[]> {
+    const found: StoredData[] = [];
+    for (const folder of this.#listAside()) {
+      const data = await this.#inspect(locateAside(this.#own, folder), signal);
+      if (data !== undefined) found.push({ ...data, folder });
+    }
+    return found;
+  }
+
+  prepareToJoin(): void {
+    const { dataDir } = this.#own;
+    const { member, wal } = getDataPaths(this.#own);
+    const probe = join(getAgentFolder(dataDir), "probe");
+    withDiskErrors("write to the data directory", () => {
+      makeDirectory(dirname(probe));
+      writeFileSync(probe, "probe");
+      rmSync(probe);
+      if (dirname(wal) !== member) makeDirectory(dirname(wal));
+      for (const folder of [dataDir, member, dirname(wal)])
+        if (existsSync(folder)) accessSync(folder, constants.W_OK);
+      if (this.#isUnstartedFounder()) for (const path of listFilesWithSuffix(".wal", wal)) rmSync(path);
+    });
+    removeProxyFolder(dataDir);
+  }
+
+  tryMoves(signal: AbortSignal): Promise<void> {
+    // Callers share a try that has not ended, because on a hung disk each one would block another of Node's threads.
+    this.#triedMoves ??= new Promise((succeed, reject) => {
+      const problem = `the disk of ${this.#own.dataDir} or of its log has not responded for ${HUNG_MS / 1000} s`;
+      const advice = "look for disk errors with `dmesg`";
+      const timeout = new IoTimeout(HUNG_MS, () =>
+        reject(new EnvironmentError("data_dir", problem, { advice })),
+      );
+      const end = (): void => {
+        timeout.clear();
+        this.#triedMoves = undefined;
+      };
+      tryMoves(this.#own).finally(end).then(succeed, reject);
+    });
+    return raceWithAbort(this.#triedMoves, signal);
+  }
+
+  moveAside(reason: string): void {
+    withDiskErrors("move the member's data aside", () => clearData(this.#own, reason, this.#options.logger));
+  }
+
+  async listBackups(
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly ListedBackup[] | undefined> {
+    if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
+    const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1 };
+    const backups = await runBackupJob("listBackups", input, signal, { stallMs: LIST_STALL_MS });
+    if (backups.length <= LISTED_MAX) return backups;
+    throw new BackupError("list the backups", `${input.location} has more than ${LISTED_MAX} of them`, {
+      advice: "move those that you do not need now to another place",
+    });
+  }
+
+  async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
+    const input = { ...this.#readAccess(origin), name, file: this.#fetched };
+    this.#prepareWork(this.#fetched);
+    await runBackupJob("fetchBackup", input, signal);
+  }
+
+  async backUpStopped(
+    committed: Pick<ListedBackup, "generation" | "revision">,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const input = {
+      ...this.#readAccess(undefined),
+      data: this.#own,
+      workFolder: this.#workFolder,
+      ...committed,
+    };
+    this.#prepareWork();
+    const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
+    const name = await runBackupJob("backUpStopped", input, signal, { memoryMib });
+    this.#options.logger.info("saved a backup", { to: input.location, name });
+    return name;
+  }
+
+  async build(options: BuildOptions, signal: AbortSignal): Promise<readonly string[]> {
+    const data = options.source.type === "data" ? this.#locate(options.source.folder) : undefined;
+    const target = this.#staged;
+    this.#prepareWork(target.dataDir, target.walDir);
+    // Forget the cached inspection: if the build finds damage, the next plan must see it too.
+    if (data !== undefined) this.#inspected.delete(data.dataDir);
+    const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
+    const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
+    const leftIds = await runJob("buildCluster", input, signal, { memoryMib: estimateMemoryMib(bytes) });
+    this.#warnOfQuota();
+    return leftIds;
+  }
+
+  install(): void {
+    withDiskErrors("install the new cluster's data", () => installStaged(this.#own, this.#options.logger));
+    this.discard();
+  }
+
+  discard(): void {
+    const { dataDir, walDir } = this.#staged;
+    // A build that was killed may have left an unfinished log.
+    removeAll([dataDir, walDir, `${walDir}.tmp`, this.#workFolder]);
+  }
+
+  /**
+   * Whether a founder was stopped after etcd had created its log, but before the first write to it. Such a log names no
+   * members, so etcd could never elect a leader from it. It is no data, and the founder has to start afresh.
+   */
+  #isUnstartedFounder(): boolean {
+    return this.mark.read() !== undefined && hasUnusedLog(this.#own);
+  }
+
+  async #inspect(location: DataLocation, signal: AbortSignal): Promise<StoredData | undefined> {
+    try {
+      return await this.#inspectIfChanged(location, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      // If the job's process has died, or a member is writing, that says nothing about the files.
+      if (hasCode(error, "job_failed") || hasCode(error, "data_dir_in_use")) throw error;
+      return describeUnreadable(location, error);
+    }
+  }
+
+  async #inspectIfChanged(location: DataLocation, signal: AbortSignal): Promise<StoredData | undefined> {
+    const { fingerprint, bytes } = statData(location);
+    // Without files there is nothing heavy to read.
+    if (fingerprint === "") return readData(location);
+    const known = this.#inspected.get(location.dataDir);
+    if (known?.fingerprint === fingerprint) return known.data;
+    const data = await runJob("inspectData", location, signal, { memoryMib: estimateMemoryMib(bytes) });
+    this.#inspected.set(location.dataDir, { fingerprint, data });
+    return data;
+  }
+
+  #listAside(): string[] {
+    return withDiskErrors("list the data directory", () => listAside(this.#own));
+  }
+
+  #locate(folder: string | undefined): DataLocation {
+    if (folder === undefined) return this.#own;
+    if (this.#listAside().includes(folder)) return locateAside(this.#own, folder);
+    throw new RefusedError("not_recovered", `${this.#own.dataDir} has no folder ${JSON.stringify(folder)}`, {
+      advice: "run `quorate recover` again to see the data that exists",
+    });
+  }
+
+  #readAccess(origin: BackupOrigin | undefined): BackupStoreAccess {
+    const { backupTo, openKey } = this.#options;
+    const location = origin?.location ?? backupTo;
+    if (location === "")
+      throw new RefusedError("backup_missing", "this machine has no location for backups", {
+        advice: "start `quorate join` with --backup-to",
+      });
+    return { location, keys: origin?.keys ?? deriveBackupKeys(openKey()) };
+  }
+
+  /** Creates the work folder, and removes the `outputs` that an earlier attempt may have left. */
+  #prepareWork(...outputs: string[]): void {
+    removeAll(outputs);
+    withDiskErrors("create a folder for the recovery", () => makeDirectory(this.#workFolder));
+  }
+
+  #warnOfQuota(): void {
+    const { quotaBytes = Number.POSITIVE_INFINITY, logger } = this.#options;
+    const path = join(getDataPaths(this.#staged).snapshots, "db");
+    const size = measureFile(path);
+    if (size < quotaBytes) return;
+    logger.warn(
+      "the new cluster's database is above its quota, so it will reject writes; raise --quota-backend-bytes",
+      {
+        "db-bytes": size,
+        "quota-bytes": quotaBytes,
+      },
+    );
+  }
+}
+
+function describeUnreadable(location: DataLocation, error: unknown): StoredData {
+  const data = { ...readIdentity(location), members: [], path: location.dataDir, isUnreadable: true };
+  try {
+    checkDataOwner(location);
+    return { ...data, damage: toProblem(error).problem };
+  } catch (wrongOwner) {
+    return { ...data, damage: getErrorMessage(wrongOwner) };
+  }
+}
+
+/** The mark is in the member's folder, so that it disappears with the data. */
+function openMark(options: MachineDiskOptions): Disk["mark"] {
+  const { member } = getDataPaths(options);
+  const mark = openNonceMark(member, options.token);
+  const remove = (): void => {
+    if (!existsSync(member)) return;
+    mark.remove();
+    syncPath(member);
+    // Even an empty folder would keep etcd and the node from starting as a proxy.
+    if (readdirSync(member).length === 0) rmdirSync(member);
+  };
+  return { ...mark, remove: () => withDiskErrors("remove the registration mark", remove) };
+}
+
+function measureFreeBytes(folder: string): number {
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize;
+  } catch {
+    return 0;
+  }
+}
+
+function measureFile(path: string): number {
+  return withDiskErrors("read the files of a recovery", () => statSync(path).size);
+}
+
+function estimateMemoryMib(storedBytes: number): number {
+  return JOB_MEMORY_MIB + Math.ceil((MEMORY_PER_STORED_BYTE * storedBytes) / 2 ** 20);
+}
+
+function removeAll(paths: readonly string[]): void {
+  for (const path of paths)
+    withDiskErrors("remove the files of a recovery", () => rmSync(path, { recursive: true, force: true }));
+}

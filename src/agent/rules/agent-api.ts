@@ -1,0 +1,67 @@
+/** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
+
+import { EnvironmentError } from "#lib/errors.ts";
+import type { Greeting } from "./agent-state.ts";
+import type { Contact } from "./contact.ts";
+import type { ListedBackup, MachineStatus } from "./machine-status.ts";
+import type { ConnectionFailure } from "./machine-survey.ts";
+import type { Attempt } from "./recovery/attempt.ts";
+import type { BackupOrigin, RecoveryOrder } from "./recovery/recovery-request.ts";
+
+/** A client throws NoAnswerError, or the agent's own RefusedError or EnvironmentError. Every call is safe to repeat. */
+export interface AgentApi {
+  /** Answers within about a second. It is the only call that needs no signature. */
+  status(): Promise<MachineStatus>;
+  /** Also reads all data, lists the backups and tries the steps of a recovery, which can take minutes. */
+  inspect(query: InspectionQuery): Promise<MachineStatus>;
+  greet(greeting: Greeting): Promise<Greeting>;
+  /** Calls the peer port and the agent's port of a machine that wants to join, to check that they are reachable. */
+  callBack(caller: CallBackRequest): Promise<CallBackResult>;
+  /** Records the attempt durably, and resolves once the member has stopped. */
+  freeze(attempt: Attempt): Promise<void>;
+  /** Records the attempt durably, and drives it in the background. */
+  recover(order: RecoveryOrder): Promise<void>;
+  /**
+   * Takes a backup that includes every earlier write, and resolves once it has been read back and listed. Repeating the
+   * call just takes another backup.
+   */
+  backUp(request: BackupRequest): Promise<ListedBackup>;
+}
+
+export interface BackupRequest {
+  /**
+   * The backups that other machines have already taken for the same command. If one of them is in this machine's
+   * destination, it is returned instead of a new one.
+   */
+  readonly taken: readonly string[];
+}
+
+export interface CallBackRequest extends Contact, Pick<MachineStatus, "instance"> {
+  /**
+   * Set if the caller is a running learner. A member of this cluster must then respond at the peer port, and the
+   * agent's port is not called.
+   */
+  readonly clusterId?: string | undefined;
+}
+
+/** Each failure is a readable list of addresses and reasons. It is absent if the port was reached. */
+export interface CallBackResult {
+  readonly peerFailure?: string | undefined;
+  readonly agentFailure?: string | undefined;
+}
+
+export interface InspectionQuery {
+  readonly origin?: BackupOrigin | undefined;
+  /** Reuses the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
+  readonly reusesListing: boolean;
+}
+
+/** No agent of this token has answered. The call may still have taken effect. */
+export class NoAnswerError extends EnvironmentError {
+  readonly failure: ConnectionFailure;
+
+  constructor(address: string, failure: ConnectionFailure, options?: ErrorOptions) {
+    super("agent_unreachable", `cannot reach the agent at ${address}: ${failure.text}`, options);
+    this.failure = failure;
+  }
+}

@@ -1,0 +1,26 @@
+/** The facts in a backup's name. Pure. */
+import { EMPTY_LOG, type LogPosition } from "../log-position.ts";
+
+export interface BackupInfo {
+  /** When the backup was taken, by the clock of the machine that took it, in milliseconds since 1970. */
+  readonly time: number;
+  /** Lower-case hex. */
+  readonly clusterId: string;
+  /** The cluster's generation. */
+  readonly generation: number;
+  /** The backup has every write up to this revision. */
+  readonly revision: number;
+  /**
+   * The backup also has every write up to this log entry, so it can be compared with the log of a member of its
+   * cluster.
+   */
+  readonly lastEntry: LogPosition;
+}
+
+/** Placeholders for a backup of the registry, which only has a time. */
+export const NO_CLUSTER = { clusterId: "0", generation: 0, revision: 0, lastEntry: EMPTY_LOG };
+
+/** Orders backups newest first: by generation, then by revision, and only then by time. */
+export function compareNewestFirst(a: BackupInfo, b: BackupInfo): number {
+  return b.generation - a.generation || b.revision - a.revision || b.time - a.time;
+}

@@ -1,0 +1,73 @@
+/** Counts a member's failed starts, explains the last one, and chooses the pause before the next. Pure. */
+import type { Problem } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { DISK_FULL } from "#wire/health/check-availability.ts";
+import type { MemberExit, MemberFailure } from "./machine-status.ts";
+import { PATCH_FIRST } from "./membership/check-version.ts";
+
+/** The first restart comes at once. The limit is low, because a repaired cluster stays down for the rest of the pause. */
+const BACKOFF = { minMs: 1000, maxMs: 15_000 };
+/**
+ * The pauses start over after a run of this length. It is not enough that the member has served, because one that
+ * crashes a second later would then cause one election after another.
+ */
+const STABLE_MS = 60_000;
+/** Higher exit codes stand for signals. */
+const SIGNAL_CODES = 128;
+
+const RESTART =
+  "the agent keeps trying, but a corrected setting or file needs a restart of `quorate join`, such as `systemctl restart quorate-member`";
+const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
+  [DISK_FULL, "free some space on that disk, but delete nothing in the data directory's `member` folder"],
+  [/address already in use|the port is in use/, "stop the program that `ss -ltnp` shows on that port"],
+  [/too many learner members/, `install etcd 3.5 on this machine again; ${PATCH_FIRST}`],
+  [/the watchdog killed it/, "look for a disk that hangs, CPU overload or a suspended process"],
+  [/killed by SIGKILL/, "see `journalctl -k` on that machine for a lack of memory"],
+];
+
+export class MemberFailures {
+  /** Called after each failure, and with undefined once the member serves again. */
+  onChange: (failure: MemberFailure | undefined) => void = () => undefined;
+  readonly #now: () => number;
+  #last: (Omit<MemberFailure, "forMs"> & { readonly sinceMs: number }) | undefined;
+  #unstableRuns = 0;
+
+  /** @param now Monotonic milliseconds. */
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  get current(): MemberFailure | undefined {
+    if (this.#last === undefined) return undefined;
+    const { sinceMs, ...failure } = this.#last;
+    return { ...failure, forMs: Math.round(this.#now() - sinceMs) };
+  }
+
+  /** Records a failure, and returns how many milliseconds to pause before the next start. */
+  record({ problem, advice, exitCode, ranMs = 0 }: FailedStart): number {
+    const { attempts = 0, sinceMs = this.#now() } = this.#last ?? {};
+    const cure = advice ?? ADVICE.find(([error]) => error.test(problem))?.[1];
+    const fullAdvice = `${cure ?? "correct the cause, which that machine's log shows in full"}; ${RESTART}`;
+    this.#last = { problem, advice: fullAdvice, exitCode, attempts: attempts + 1, sinceMs };
+    this.onChange(this.current);
+    if (ranMs >= STABLE_MS) this.#unstableRuns = 0;
+    return computeBackoffMs(this.#unstableRuns++, BACKOFF);
+  }
+
+  clear(): void {
+    if (this.#last === undefined) return;
+    this.#last = undefined;
+    this.onChange(undefined);
+  }
+}
+
+/** Why the member has exited or may not start. Only a member that was started has the optional fields. */
+export interface FailedStart extends Problem {
+  readonly exitCode?: number;
+  readonly ranMs?: number;
+}
+
+/** Whether the member has failed by itself. A signal or a clean exit says nothing about its data. */
+export function isCrash({ code }: MemberExit): boolean {
+  return code !== 0 && code <= SIGNAL_CODES;
+}

@@ -1,0 +1,124 @@
+/**
+ * Predicts whether the other machines could join the cluster that a recovery is about to start. It runs the checks of a
+ * real join, with the chosen machine as the cluster's only voter. Pure.
+ */
+import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { checkProtection, findWeakness } from "#wire/signed/check-protection.ts";
+import { SIDES } from "#wire/signed/protection.ts";
+import { checkQuota } from "../check-quota.ts";
+import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
+import { checkVersion, type ProgramVersion, parseMinor } from "../membership/check-version.ts";
+import type { KnownCluster } from "./known-clusters.ts";
+import type { RecoverySource } from "./recovery-source.ts";
+import { findShortage } from "./required-space.ts";
+
+export interface PlannedJoin {
+  readonly name: string;
+  /** Why the machine could not join. */
+  readonly obstacle: Problem | undefined;
+}
+
+interface KnownData {
+  readonly clusters: readonly KnownCluster[];
+  readonly sources: readonly RecoverySource[];
+}
+
+/**
+ * Returns the problem if the chosen machine has less protection than the others. As the first member it would set the
+ * standard for all later ones, and without data it has never passed the checks of a join. With data it only counts if
+ * it would keep a machine out, because the advice must not be to weaken that machine.
+ */
+export function findWeakStart(
+  first: AnsweringMachine,
+  machines: readonly AnsweringMachine[],
+): Problem | undefined {
+  const { name, protection, data } = first;
+  if (protection === undefined || protection.allowsLess) return undefined;
+  const others = machines.filter((other) => data === undefined || findProtectionProblem(other, first));
+  const [weakness] = SIDES.flatMap((side) => findWeakness(name, protection, others, side) ?? []);
+  return weakness && { ...weakness, advice: `${weakness.advice}, or set --allow-less-protection` };
+}
+
+/** Checks every other machine, except those that have left the cluster and so stay out. */
+export function checkJoins(
+  source: RecoverySource,
+  known: KnownData,
+  machines: readonly AnsweringMachine[],
+): readonly PlannedJoin[] {
+  const leftIds = listLeftIds(known, { machines });
+  return machines
+    .filter(({ instance }) => instance !== source.machine.instance)
+    .filter(({ data }) => data?.state !== "left" && !leftIds.includes(data?.memberId ?? ""))
+    .map((machine) => ({ name: machine.name, obstacle: findObstacle(machine, source) }));
+}
+
+function findObstacle(
+  machine: AnsweringMachine,
+  { machine: first, bytes }: RecoverySource,
+): Problem | undefined {
+  const shortage = findShortage(machine, bytes, 1);
+  if (shortage !== undefined)
+    return {
+      problem: `it needs ${formatHumanBytes(shortage.requiredBytes)} of free space, but has ${formatHumanBytes(shortage.freeBytes)}`,
+      advice: `free that space on the disk of its ${shortage.folder}`,
+    };
+  const { obstacle, quotaBytes = Number.POSITIVE_INFINITY } = machine;
+  const voter = { role: "leader", dbBytes: bytes, quotaBytes: first.quotaBytes } as const;
+  return (
+    obstacle ??
+    findVersionProblem(machine, first) ??
+    findProtectionProblem(machine, first) ??
+    catchProblem(() => checkQuota(quotaBytes, [voter]))
+  );
+}
+
+function findProtectionProblem(
+  { protection }: AnsweringMachine,
+  first: AnsweringMachine,
+): Problem | undefined {
+  if (protection === undefined || first.protection === undefined) return undefined;
+  return catchProblem(() => checkProtection(protection, [first]));
+}
+
+/** Returns why the machine's program could not join a cluster that `first` has started. An unknown version passes. */
+export function findVersionProblem(machine: AnsweringMachine, first: AnsweringMachine): Problem | undefined {
+  const { own = "", newest = "" } = getProgramVersion(first) ?? {};
+  if (parseMinor(own) === undefined) return undefined;
+  // etcd follows a newer cluster only as far as 3.5.
+  const isNode = (parseMinor(newest) ?? 0) > 5;
+  const voters = [{ server: own, cluster: own, isNode }];
+  return catchProblem(() => checkVersion(getProgramVersion(machine), { voters, isDowngrading: false }));
+}
+
+/** An agent of version 0.4 makes no trial start for a member with data, but a running member reveals its version. */
+function getProgramVersion({ programVersion, member }: AnsweringMachine): ProgramVersion | undefined {
+  return programVersion ?? (member?.version === undefined ? undefined : { own: member.version });
+}
+
+function catchProblem(check: () => void): Problem | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (!isExpectedError(error)) throw error;
+    return toProblem(error);
+  }
+}
+
+/** Lists the members that have left on purpose. Their own machines may not know that yet. */
+export function listLeftIds(
+  { clusters, sources }: KnownData,
+  { machines }: Pick<MachineSurvey, "machines">,
+  more: readonly string[] = [],
+): readonly string[] {
+  const recorded = [
+    ...machines.flatMap(({ lineage }) => lineage?.leftIds ?? []),
+    ...sources.flatMap(({ data }) => data?.contents?.leftIds ?? []),
+    ...more,
+  ];
+  // Skip the IDs that are still members: `quorate leave` records a member before it removes it, and may have been
+  // interrupted in between.
+  const members = clusters.flatMap((cluster) => cluster.sources[0]?.data?.members ?? []);
+  return [...new Set(recorded)].filter((id) => !members.some((member) => member.id === id));
+}

@@ -1,0 +1,80 @@
+/** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
+import type { Contact } from "../contact.ts";
+import type { ClusterMembers } from "../machine-status.ts";
+
+export interface RecoveryRequest {
+  /** The names or IDs of the members that the operator has declared gone. */
+  readonly gone: readonly string[];
+  /** `NAME` or `NAME/aside-…`: the data to recover from, instead of the newest. */
+  readonly from?: string | undefined;
+  /** Set for a restore: the newest backup up to this time, in milliseconds since 1970. */
+  readonly time?: number | "latest" | undefined;
+  /** Where a restore finds its backups, if they are not the cluster's own in `--backup-to`. */
+  readonly origin?: BackupOrigin | undefined;
+  /** Restores without backing up the present state first. */
+  readonly skipsBackup?: boolean | undefined;
+  /** Overrides the token's size. */
+  readonly size?: number | undefined;
+  /** The token's last report. It can make a plan more careful, but never chooses the data. */
+  readonly report?: ReportHint | undefined;
+}
+
+export interface BackupOrigin {
+  /** A directory or `s3://BUCKET/PREFIX`. The default is each machine's `--backup-to`. */
+  readonly location?: string | undefined;
+  /** Another cluster's keys for its backups, in hex. Its secret stays with the operator. */
+  readonly keys?: { readonly token: string; readonly name: string; readonly content: string } | undefined;
+}
+
+export interface ReportHint extends ClusterMembers {
+  readonly generation: number;
+  readonly size: number;
+  readonly replaces?: readonly string[] | undefined;
+}
+
+/** Names data on one machine. With neither `folder` nor `backup`, it is the member's current data. */
+export interface SourceId {
+  readonly instance: string;
+  readonly folder?: string | undefined;
+  readonly backup?: string | undefined;
+}
+
+/** The plan that the operator has accepted. The chosen machine plans again, and stops if it comes to another result. */
+export interface RecoveryOrder {
+  /** The attempt's ID. */
+  readonly id: string;
+  readonly generation: number;
+  readonly request: RecoveryRequest;
+  readonly source: SourceId;
+  /** The time of the backup that a restore has chosen, in milliseconds since 1970. */
+  readonly backupTime?: number | undefined;
+  /** Whether the plan has promised that nothing is lost. */
+  readonly isLossless: boolean;
+  /** The IDs of all clusters that the plan knew. */
+  readonly replaces: readonly string[];
+  /** The machines to freeze, including the chosen one. */
+  readonly machines: readonly (Contact & { readonly instance: string })[];
+}
+
+/** Formats the command line of a request. Two requests with the same text select the same data. */
+export function formatCommand({
+  from,
+  time,
+  origin,
+}: Pick<RecoveryRequest, "from" | "time" | "origin">): string {
+  if (time === undefined) return from === undefined ? "recover" : `recover --from ${from}`;
+  // Leave out the values of these flags. They are private, and this text is not.
+  const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
+  const location = origin?.location === undefined ? "" : " --backup-from …";
+  return `restore --time ${time === "latest" ? time : formatTime(time)}${cluster}${location}`;
+}
+
+/** The command that chooses the order's data again, even after more backups have been taken. */
+export function formatExactCommand({ request, backupTime }: RecoveryOrder): string {
+  return formatCommand({ ...request, time: backupTime ?? request.time });
+}
+
+/** Formats a time as `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */
+export function formatTime(time: number): string {
+  return new Date(time).toISOString().replace(/\.\d+/, "");
+}

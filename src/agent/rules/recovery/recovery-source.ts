@@ -1,0 +1,107 @@
+/** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
+import { comparePositions, type LogPosition } from "../log-position.ts";
+import { type DataStatus, isKeepingUp, type ListedBackup } from "../machine-status.ts";
+import type { AnsweringMachine } from "../machine-survey.ts";
+import { listData } from "../silent-members.ts";
+import type { SourceId } from "./recovery-request.ts";
+import { findShortage } from "./required-space.ts";
+
+/**
+ * A stand-in position for a running leader. Its log cannot be read while it grows, but it has every acknowledged write.
+ */
+const LEADER_LOG: LogPosition = { term: Number.MAX_SAFE_INTEGER, index: Number.MAX_SAFE_INTEGER };
+/**
+ * A stand-in position for a running follower, whose log cannot be read either. It ranks above every log that has
+ * stopped growing.
+ */
+const FOLLOWER_LOG: LogPosition = { ...LEADER_LOG, index: LEADER_LOG.index - 1 };
+
+/** Exactly one of `data` and `backup` is set. */
+export interface RecoverySource {
+  readonly machine: AnsweringMachine;
+  readonly data?: DataStatus | undefined;
+  readonly backup?: ListedBackup | undefined;
+  readonly clusterId: string;
+  readonly generation: number;
+  readonly lastEntry: LogPosition;
+  readonly revision: number;
+  readonly bytes: number;
+}
+
+/**
+ * Lists the machines' data as sources. It includes the empty log of a member that has just joined, because that counts
+ * towards a majority of logs.
+ */
+export function listDataSources(machines: readonly AnsweringMachine[]): readonly RecoverySource[] {
+  return machines.flatMap((machine) =>
+    listData(machine).flatMap((data) => {
+      const { clusterId, generation, contents } = data;
+      if (clusterId === undefined || data.damage !== undefined) return [];
+      if (contents !== undefined) return [{ ...contents, machine, data, clusterId, generation }];
+      const { member } = machine;
+      if (member === undefined || !isBeingServed({ machine, data })) return [];
+      const lastEntry = member.role === "leader" ? LEADER_LOG : FOLLOWER_LOG;
+      const { revision = 0, dbBytes: bytes = 0 } = member;
+      return [{ machine, data, clusterId, generation, lastEntry, revision, bytes }];
+    }),
+  );
+}
+
+/**
+ * Lists the intact backups as sources. A backup in a shared location appears once for each machine that can fetch it.
+ */
+export function listBackupSources(machines: readonly AnsweringMachine[]): readonly RecoverySource[] {
+  const damaged = new Set(machines.flatMap(({ backups }) => backups?.damaged ?? []));
+  return machines.flatMap((machine) =>
+    (machine.backups?.found ?? [])
+      .filter(({ name }) => !damaged.has(name))
+      .map((backup) => ({ ...backup, machine, backup })),
+  );
+}
+
+/**
+ * Whether the source has every write that its cluster has acknowledged. That is certain if its log is as up to date as
+ * those of a majority, which is also the condition for winning an election (Raft paper §5.4.1).
+ * @param all The sources of that cluster.
+ */
+export function isComplete(source: RecoverySource, all: readonly RecoverySource[]): boolean {
+  const voters = source.data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const compared = voters.filter(({ id }) => {
+    const copies = all.filter(({ data }) => data?.memberId === id);
+    return copies.length > 0 && copies.every((copy) => !hasNewerLog(copy, source));
+  });
+  // A backup holds only committed entries. So if a backup is ahead of a majority's logs, those disks must have been
+  // rolled back.
+  const isRolledBack = all.some(
+    ({ backup, lastEntry }) => backup !== undefined && lastEntry.index > source.lastEntry.index,
+  );
+  return source.lastEntry.index > 0 && !isRolledBack && compared.length > voters.length / 2;
+}
+
+/** Whether the log of `a` is more up to date than the log of `b`. Both must belong to the same cluster. */
+export function hasNewerLog(a: RecoverySource, b: RecoverySource): boolean {
+  return comparePositions(a.lastEntry, b.lastEntry) > 0;
+}
+
+/** Whether the data is no longer in use, because its member was removed or because it was moved aside. */
+export function isInactive({ data }: RecoverySource): boolean {
+  return data !== undefined && (data.state !== "intact" || data.folder !== undefined);
+}
+
+/** Whether a member with a quorum is running on this data. */
+export function isBeingServed({ machine, data }: Pick<RecoverySource, "machine" | "data">): boolean {
+  return data !== undefined && data === machine.data && isKeepingUp(machine);
+}
+
+export function hasDiskSpace({ machine, bytes }: RecoverySource): boolean {
+  return findShortage(machine, bytes) === undefined;
+}
+
+export function identifySource({ machine, data, backup }: RecoverySource): SourceId {
+  return { instance: machine.instance, folder: data?.folder, backup: backup?.name };
+}
+
+export function isSameSource(source: RecoverySource, id: SourceId | undefined): boolean {
+  const { instance, folder, backup } = identifySource(source);
+  return instance === id?.instance && folder === id.folder && backup === id.backup;
+}

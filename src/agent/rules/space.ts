@@ -1,0 +1,120 @@
+/** Decides whether a member needs a defragmentation, and whether it may have one now (docs/internals/space.md). Pure. */
+import type { Problem } from "#lib/errors.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { getQuotaShare } from "#wire/health/check-space.ts";
+import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
+import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
+import { formatMemberLabel } from "./membership/decide-join.ts";
+import type { OtherMember } from "./other-member.ts";
+
+/** Far from the quota, a defragmentation must halve the file and free this much. */
+const GAIN_BYTES_MIN = 100_000_000;
+/** Near the quota, it must free this share of the quota. With a small quota, that replaces GAIN_BYTES_MIN. */
+const GAIN_SHARE_MIN = 0.1;
+/**
+ * Far from the quota, defragment at most once a day. Every compaction can halve a database that then just grows back.
+ */
+const ROUTINE_PAUSE_MS = 86_400_000;
+/**
+ * The minimum pause between two defragmentations. Unless the database is full, the pause is also at least `factor`
+ * times as long as the last one took.
+ */
+const PAUSE = { minMs: 5000, factor: 10 };
+/** The room for the member's next log segment. etcd may crash if its disk fills up during a defragmentation. */
+const RESERVE_BYTES = 64_000_000;
+/** A member that is further behind is still catching up. */
+const LAG_ENTRIES_MAX = 1000;
+
+export interface PastDefragmentation {
+  readonly agoMs: number;
+  readonly tookMs: number;
+  /**
+   * Set if the database was still full afterwards. It is the member's compact revision at the start of that
+   * defragmentation.
+   */
+  readonly futileRevision: number | undefined;
+}
+
+/** Whether a defragmentation is worthwhile and due. @param isFull Whether the NOSPACE alarm is raised. */
+export function needsDefragmentation(
+  member: MemberStatus,
+  isFull: boolean,
+  last: PastDefragmentation | undefined,
+): boolean {
+  const { dbBytes = 0, dbInUseBytes = dbBytes, quotaBytes = Number.POSITIVE_INFINITY } = member;
+  const { agoMs = Number.POSITIVE_INFINITY, tookMs = 0 } = last ?? {};
+  if (agoMs < PAUSE.minMs) return false;
+  const share = getQuotaShare(member);
+  if (isFull && share >= QUOTA_SHARES.full) {
+    // Without writes, etcd does not count the pages that a compaction has freed. So try once after each compaction to
+    // see the gain.
+    const isUntried = last?.futileRevision !== (member.compactRevision ?? 0);
+    return isUntried || dbInUseBytes < QUOTA_SHARES.full * quotaBytes;
+  }
+  if (agoMs < PAUSE.factor * tookMs) return false;
+  const gainBytes = dbBytes - dbInUseBytes;
+  if (share >= QUOTA_SHARES.warn) return gainBytes >= GAIN_SHARE_MIN * quotaBytes;
+  // Skip routine defragmentations in a single-member cluster, because its clients have no other member to use
+  // meanwhile.
+  if (member.cluster?.members.length === 1 || agoMs < ROUTINE_PAUSE_MS) return false;
+  return gainBytes >= Math.max(dbBytes / 2, Math.min(GAIN_BYTES_MIN, GAIN_SHARE_MIN * quotaBytes));
+}
+
+/**
+ * Checks that the disk has room for a copy of the database, which a defragmentation writes before it removes the
+ * original.
+ */
+export function checkRoomForCopy({ member, freeBytes }: MachineStatus): Problem | undefined {
+  const requiredBytes = (member?.dbInUseBytes ?? 0) + RESERVE_BYTES;
+  if (freeBytes >= requiredBytes) return undefined;
+  return {
+    problem: `a defragmentation needs ${formatHumanBytes(requiredBytes)} of free space, but the disk has ${formatHumanBytes(freeBytes)}`,
+    advice: "free some space on the disk of its data directory, or enlarge the disk",
+  };
+}
+
+/**
+ * Whether a defragmentation must wait for a running backup. The backup's snapshot shares the disk with the copy, and
+ * etcd pauses until the snapshot is written. A full database only waits if the disk has no room for both.
+ */
+export function mustWaitForBackup(own: MachineStatus, isFull: boolean): boolean {
+  const freeBytes = own.freeBytes - (own.member?.dbBytes ?? 0);
+  return !isFull || checkRoomForCopy({ ...own, freeBytes }) !== undefined;
+}
+
+/**
+ * Returns why this machine's member must not be defragmented now, or undefined if it may be. While the database is
+ * full, it does not wait for members that are down: the pause costs no writes then, and the alarm would keep those
+ * members from being replaced.
+ */
+export function findReasonToWait(
+  own: MachineStatus,
+  others: readonly OtherMember[],
+  isFull: boolean,
+): string | undefined {
+  for (const { member, isRunning, status } of others) {
+    const label = formatMemberLabel(member);
+    if (status?.isDefragmenting) return `${label} is being defragmented`;
+    if (isFull && (status !== undefined || !isRunning || member.isLearner)) continue;
+    if (status === undefined) return `the agent of ${label} does not answer`;
+    if (status.activity.type === "stopping" || status.attempts.length > 0) return `${label} is about to stop`;
+    if (!(member.isLearner ? isKeepingUp(status) : isServing(status.member)))
+      return `${label} is not healthy`;
+    const lag = (own.member?.appliedIndex ?? 0) - (status.member?.appliedIndex ?? 0);
+    if (lag > LAG_ENTRIES_MAX) return `${label} is still catching up`;
+  }
+  const voters = 1 + others.filter(({ member }) => !member.isLearner).length;
+  if (!isFull && voters < (own.size ?? 0)) return `the cluster has only ${voters} of its ${own.size} voters`;
+  return undefined;
+}
+
+/**
+ * Picks the next leader. The voter with the smallest database has probably been defragmented already, so the leadership
+ * need not move again.
+ */
+export function chooseSuccessor(others: readonly OtherMember[]): OtherMember | undefined {
+  const getSize = ({ status }: OtherMember): number => status?.member?.dbBytes ?? 0;
+  return others
+    .filter(({ member, status }) => !member.isLearner && isServing(status?.member))
+    .toSorted((a, b) => getSize(a) - getSize(b))[0];
+}

@@ -1,0 +1,108 @@
+/** Writes the certificates that a machine issues for its member and for itself. */
+import { generateKeyPairSync, type KeyObject } from "node:crypto";
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { EnvironmentError, getErrorMessage, isExpectedError, toError } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
+import type { ValidityPeriod } from "#wire/pki/certificate.ts";
+import { parsePemCertificates } from "#wire/pki/key-pair.ts";
+import { readCertificateFile } from "#wire/pki/reloading.ts";
+import { SIDES } from "#wire/signed/protection.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { getTlsPaths } from "../member/data/tls-paths.ts";
+import type { MemberSettings } from "../member/settings/agent-settings.ts";
+import type { CertificateHosts } from "./certificate-hosts.ts";
+import { DerivedAuthority } from "./derived-authority.ts";
+
+export class CertificateFiles {
+  readonly #folder: string;
+  readonly #sides: MemberSettings["derivedTls"];
+  /**
+   * etcd reads a certificate and its key in two steps, so the keys must not change while it runs. Each start makes new
+   * ones, so that a copy of the disk is worthless once the secret has been replaced.
+   */
+  readonly #keys = { peer: generateKey(), server: generateKey(), root: generateKey() };
+
+  constructor(folder: string, sides: MemberSettings["derivedTls"]) {
+    this.#folder = folder;
+    this.#sides = sides;
+  }
+
+  /** Whether all files exist, from this start or from an earlier one. */
+  get isComplete(): boolean {
+    const { peerCa, peer, clientCa, server, root } = getTlsPaths(this.#folder);
+    const needed = [
+      this.#sides.peer ? [peerCa, peer] : [],
+      this.#sides.client ? [clientCa, server, root] : [],
+    ];
+    return needed.flat().every((path) => existsSync(path));
+  }
+
+  /** Whether the files make the member trust the secrets of `key`, and no other. */
+  areFrom(key: TokenKey): boolean {
+    const paths = getTlsPaths(this.#folder);
+    try {
+      return SIDES.filter((side) => this.#sides[side]).every((side) => {
+        const path = paths[`${side}Ca`];
+        return new DerivedAuthority(key, `${side} CA`).matches(
+          parsePemCertificates(path, readCertificateFile(path)),
+        );
+      });
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      return false;
+    }
+  }
+
+  /** Replaces each file atomically. @param period The default is forever. @throws EnvironmentError data_dir */
+  async write(key: TokenKey, hosts: CertificateHosts, period?: ValidityPeriod): Promise<void> {
+    const folder = this.#folder;
+    const files = this.#issue(key, hosts, period);
+    try {
+      makeDirectory(folder);
+      for (const name of readdirSync(folder))
+        if (parseTemporaryName(name) !== undefined) rmSync(join(folder, name));
+      for (const [path, text] of files) await writeFileDurably(path, 0o600, [Buffer.from(text)]);
+    } catch (cause) {
+      const reason = getErrorMessage(toError(cause).cause ?? cause);
+      throw new EnvironmentError("data_dir", `cannot write to data directory: ${reason}`, {
+        advice: `check the owner and the free space of ${folder}, or choose another directory with --data-dir`,
+        cause,
+      });
+    }
+  }
+
+  #issue(key: TokenKey, hosts: CertificateHosts, period?: ValidityPeriod): ReadonlyMap<string, string> {
+    const paths = getTlsPaths(this.#folder);
+    const keys = this.#keys;
+    const files = new Map<string, string>();
+    // These certificates have no common name, because etcd would take it as the user name, and its JSON gateway and the
+    // proxy present them on behalf of their callers.
+    const member = { organization: "quorate member", usages: ["server", "client"] } as const;
+    if (this.#sides.peer) {
+      const peer = new DerivedAuthority(key, "peer CA").issue(
+        { ...member, hosts: hosts.peer, key: keys.peer },
+        period,
+      );
+      files.set(paths.peerCa, peer.ca);
+      files.set(paths.peer, peer.cert + peer.key);
+    }
+    if (this.#sides.client) {
+      const authority = new DerivedAuthority(key, "client CA");
+      const server = authority.issue({ ...member, hosts: hosts.server, key: keys.server }, period);
+      const root = authority.issue(
+        { commonName: "root", hosts: [], usages: ["client"], key: keys.root },
+        period,
+      );
+      files.set(paths.clientCa, server.ca);
+      files.set(paths.server, server.cert + server.key);
+      files.set(paths.root, root.cert + root.key);
+    }
+    return files;
+  }
+}
+
+function generateKey(): KeyObject {
+  return generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
+}

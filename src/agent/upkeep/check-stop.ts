@@ -1,0 +1,47 @@
+/** Asks every member's agent whether one more machine may stop. */
+
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { withScope } from "../abort.ts";
+import type { LocalMachine } from "../local-machine.ts";
+import { assessStop, type StopEvidence } from "../rules/health/assess-stop.ts";
+import { getOwnCluster } from "../rules/health/cluster-status-view.ts";
+import type { Readiness } from "../rules/health/readiness.ts";
+import type { MachineStatus } from "../rules/machine-status.ts";
+
+/** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
+const RESPONSE_TIMEOUT_MS = 2000;
+/** How long a lagging voter gets to apply the entries that another voter had already applied. */
+const CATCH_UP_MS = 500;
+
+/**
+ * Decides whether one more machine may stop. If a voter is only lagging, it waits briefly and asks again.
+ * @throws the signal's reason.
+ */
+export async function checkStop(local: LocalMachine, signal: AbortSignal): Promise<Readiness> {
+  const verdict = assessStop(await queryMembers(local, signal));
+  if (verdict.awaitedIndex === undefined) return verdict;
+  await local.machine.clock(signal).sleep(CATCH_UP_MS);
+  return assessStop(await queryMembers(local, signal), verdict.awaitedIndex);
+}
+
+async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
+  const own = await local.readStatus();
+  const isMember = own.data?.state === "intact";
+  // A spare has no member list of its own, so it takes the machines to ask from the report.
+  const members = (isMember ? getOwnCluster(own) : local.token.report)?.members ?? [];
+  const queryAgent = ({ id, peerUrls }: ReportedMember): Promise<MachineStatus | undefined> =>
+    id === own.data?.memberId
+      ? Promise.resolve(own)
+      : local.askOtherAgent({ id: BigInt(`0x${id}`), peerUrls });
+  return withScope(signal, async (scope) => {
+    const { sleep } = local.machine.clock(scope);
+    const timeout = sleep(RESPONSE_TIMEOUT_MS).then(
+      () => undefined,
+      () => undefined,
+    );
+    const answers = await Promise.all(
+      members.map(async (member) => ({ member, machine: await Promise.race([queryAgent(member), timeout]) })),
+    );
+    return { own, answers };
+  });
+}
