@@ -1,4 +1,7 @@
+/** Ties work, connections and pauses to an AbortSignal, so that nothing outlives the step that started it. */
 import { setMaxListeners } from "node:events";
+import { pause } from "#client/registration/token-protocol.ts";
+import type { JoinClock } from "./rules/wait-log.ts";
 
 /** One shared abort reason, because creating an error for each scope would capture a stack trace that nobody reads. */
 const ENDED = new Error("the work has ended");
@@ -22,4 +25,38 @@ export async function withScope<T>(
     parent.removeEventListener("abort", cancel);
     cancel();
   }
+}
+
+/** Closes a connection after `work`, or as soon as `signal` aborts, which ends the calls in flight. */
+export async function withConnection<T>(
+  connection: { close(): void },
+  signal: AbortSignal,
+  work: () => Promise<T>,
+): Promise<T> {
+  const close = (): void => connection.close();
+  signal.addEventListener("abort", close);
+  try {
+    return await work();
+  } finally {
+    signal.removeEventListener("abort", close);
+    close();
+  }
+}
+
+/**
+ * Waits for `work` until the signal aborts. It does not cancel the work, which other callers may share.
+ * @throws the signal's reason, or the error of `work`.
+ */
+export function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort);
+    void work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
+}
+
+/** Returns the real clock. Its `sleep` rejects with the signal's reason. */
+export function createAbortableClock(signal: AbortSignal): JoinClock {
+  return { now: () => performance.now(), sleep: (ms) => pause(ms, signal) };
 }

@@ -1,12 +1,14 @@
 /** The state that the supervisor shares with the background tasks that run alongside its member. */
 
-import type { AddressBook } from "./address-book.ts";
-import type { Machine } from "./machine.ts";
-import type { AskAgent } from "./network.ts";
+import { isExpectedError } from "#lib/errors.ts";
+import type { AskAgent, Machine } from "./machine.ts";
+import type { AgentState } from "./rules/agent-state.ts";
 import type { BackupPort, ScheduleOptions } from "./rules/backups/backup-schedule.ts";
 import type { RetentionFacts } from "./rules/backups/retention.ts";
+import { type Contact, toContact } from "./rules/contact.ts";
 import type { Lineage } from "./rules/lineage.ts";
 import type { MachineFault, MachineStatus } from "./rules/machine-status.ts";
+import { sharesUrl } from "./rules/membership/decide-join.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 /** `MachineBackups` implements and explains these methods. */
@@ -59,3 +61,124 @@ export interface AgentContext {
 
 /** Promotes the member, reports and backs up, from the member's start until the signal aborts. Never rejects. */
 export type Upkeep = (context: AgentContext, signal: AbortSignal) => Promise<void>;
+
+/** Beyond this number, the machine that was heard least recently is forgotten. */
+const ENTRIES_MAX = 64;
+/** How long a caller is remembered. A running agent calls more often than this. */
+const CALLER_TTL_MS = 45_000;
+
+/** Knows the ports of the other machines' agents, because etcd's member list has no room for them. */
+export class AddressBook {
+  readonly #machine: Pick<Machine, "contact">;
+  readonly #store: StateStore;
+  readonly #token: TokenReader;
+  #entries: readonly { readonly contact: Contact; readonly calledAtMs: number }[] = [];
+
+  constructor(machine: Pick<Machine, "contact">, store: StateStore, token: TokenReader) {
+    this.#machine = machine;
+    this.#store = store;
+    this.#token = token;
+  }
+
+  /**
+   * Records the port that an agent has reported for itself.
+   * @param calledAtMs Set if it has called this machine, as opposed to answering a call.
+   */
+  add(contact: Contact, calledAtMs?: number): void {
+    const earlier = this.#entries.find((entry) => sharesUrl(entry.contact, contact));
+    const entry = {
+      contact: toContact(contact),
+      calledAtMs: calledAtMs ?? earlier?.calledAtMs ?? Number.NEGATIVE_INFINITY,
+    };
+    this.#entries = [entry, ...this.#entries.filter((each) => each !== earlier)].slice(0, ENTRIES_MAX);
+  }
+
+  /** The machines that have lately reached this agent's port. */
+  listCallers(nowMs: number): readonly Contact[] {
+    return this.#entries
+      .filter(({ calledAtMs }) => nowMs - calledAtMs < CALLER_TTL_MS)
+      .map(({ contact }) => contact);
+  }
+
+  /**
+   * Returns the member with its agent's port, if that is known. The token is the last resort, because its messages can
+   * be outdated or forged.
+   */
+  withPort<M extends Pick<Contact, "peerUrls">>(member: M): M & Pick<Contact, "agentPort"> {
+    const { member: remembered, lineage } = this.#store.current;
+    const hasPort = (each: Contact): boolean => each.agentPort !== undefined && sharesUrl(each, member);
+    const found =
+      [this.#machine.contact].find(hasPort) ??
+      this.#entries.find(({ contact }) => hasPort(contact))?.contact ??
+      remembered?.members.find(hasPort) ??
+      lineage?.members.find(hasPort) ??
+      this.#token.announcements.find(hasPort) ??
+      this.#token.members.find(hasPort);
+    return { ...member, agentPort: found?.agentPort };
+  }
+}
+
+type Change = (state: AgentState) => AgentState;
+
+/** The only writer of an agent's durable state. Its changes are synchronous, so two of them never interleave. */
+export class StateStore {
+  /** Called after each change. */
+  onChange: () => void = () => undefined;
+  readonly #machine: Pick<Machine, "disk" | "logger">;
+  #current: AgentState;
+  /** The JSON that is on the disk. It is undefined after a write that failed, whose effect is unknown. */
+  #stored: string | undefined;
+
+  /** @throws the errors of `Disk.readState`. */
+  constructor(machine: Pick<Machine, "disk" | "logger">) {
+    this.#machine = machine;
+    this.#current = machine.disk.readState();
+    this.#stored = JSON.stringify(this.#current);
+  }
+
+  get current(): AgentState {
+    return this.#current;
+  }
+
+  /**
+   * Applies a change only if it can be stored durably. Use this for promises to other machines, such as a freeze.
+   * @throws the errors of `change` or of the disk.
+   */
+  update(change: Change): void {
+    const next = change(this.#current);
+    if (this.#write(next)) this.#publish(next);
+  }
+
+  /**
+   * Applies a change even if it cannot be stored, for example on a full disk. The change then stays in memory, and a
+   * later call stores it. Use this for facts that the machine has learnt.
+   */
+  remember(change: Change): void {
+    const next = change(this.#current);
+    const hasFailed = this.#stored === undefined;
+    try {
+      if (!this.#write(next)) return;
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      if (!hasFailed)
+        this.#machine.logger.warn("cannot store the agent's state; quorate keeps trying", { error });
+    }
+    this.#publish(next);
+  }
+
+  /** Writes the state if it differs from what is on the disk, and returns whether it did. */
+  #write(next: AgentState): boolean {
+    if (next === this.#current && this.#stored !== undefined) return false;
+    const text = JSON.stringify(next);
+    if (text === this.#stored) return false;
+    this.#stored = undefined;
+    this.#machine.disk.writeState(next);
+    this.#stored = text;
+    return true;
+  }
+
+  #publish(next: AgentState): void {
+    this.#current = next;
+    this.onChange();
+  }
+}

@@ -7,13 +7,12 @@ import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { dataDirAccessError, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { hasData, hasProxyData } from "./member/data/has-data.ts";
+import type { MemberProcess } from "./machine.ts";
+import { hasData, hasProxyData } from "./member/data/read-data.ts";
 import type { ChildProgram } from "./member/process/child-program.ts";
 import { resolveSrvSettings } from "./member/srv-settings.ts";
-import type { MemberProcess } from "./member-program.ts";
-import { checkTokenInUse } from "./membership/check-token-in-use.ts";
 import type { MemberStart } from "./membership/join-cluster.ts";
-import { type BootstrapOptions, OpenJoiner } from "./membership/open-joiner.ts";
+import { type BootstrapOptions, checkTokenInUse, OpenJoiner } from "./membership/open-joiner.ts";
 import type { AgentOutcome } from "./supervisor.ts";
 
 /** Runs the member once, until it exits or the signal aborts. @throws RefusedError, EnvironmentError, or the signal's reason. */

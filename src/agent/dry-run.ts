@@ -3,17 +3,23 @@
  * supervisor does, but changes nothing.
  */
 
+import { setMaxListeners } from "node:events";
 import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import { withConnection } from "./abort.ts";
 import { LocalMachine } from "./local-machine.ts";
 import type { Machine } from "./machine.ts";
-import { checkStartWithData } from "./membership/check-local-machine.ts";
+import { ChildProgram } from "./member/process/child-program.ts";
+import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import { checkRestart } from "./membership/check-restart.ts";
 import { AS_PROXY, listTargetMembers, openTarget, toNewcomer } from "./membership/join-cluster.ts";
-import { NewcomerChecks } from "./membership/newcomer-checks.ts";
+import { checkStartWithData, NewcomerChecks } from "./membership/newcomer-checks.ts";
 import { openFounding } from "./membership/open-founding.ts";
 import { POLL_MS, Replacement } from "./membership/replacement.ts";
+import { type PreparedMachine, pinToken, prepareMachine } from "./prepare-machine.ts";
+import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 import { checkVersion } from "./rules/membership/check-version.ts";
 import {
   decideJoin,
@@ -25,7 +31,6 @@ import {
 import { hasUnheardMember } from "./rules/membership/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
 import type { TokenReader } from "./token/token-reader.ts";
-import { withConnection } from "./with-connection.ts";
 
 /** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
 const SURVEYS_MAX = 10;
@@ -49,10 +54,10 @@ export function explainStart(
   signal: AbortSignal,
   asksVersion: boolean,
 ): Promise<Explanation> {
-  return explain(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
+  return explainStep(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
 }
 
-async function explain(
+async function explainStep(
   local: LocalMachine,
   peers: PeersVerdict | undefined,
   signal: AbortSignal,
@@ -82,18 +87,18 @@ async function explain(
         introduction: token.report,
         isDry: true,
       };
-      return explain(local, await checkRestart(local, check, signal), signal, asksVersion);
+      return explainStep(local, await checkRestart(local, check, signal), signal, asksVersion);
     }
     case "bootstrap": {
       const next = await openFounding(local, machine.logger, signal).previewStep();
-      if (next.type === "join") return explain(local, { type: "founded" }, signal, asksVersion);
+      if (next.type === "join") return explainStep(local, { type: "founded" }, signal, asksVersion);
       if (next.type === "wait") return { type: "wait", lines: [`wait: ${next.reason}`] };
       const reason =
         next.type === "found" ? "all founders have registered, including this machine" : next.reason;
       return { type: "bootstrap", lines: [`bootstrap a new cluster: ${reason}`] };
     }
     case "join": {
-      if (data === undefined) return explainJoin(local, step.target, signal, asksVersion);
+      if (data === undefined) return explainAddition(local, step.target, signal, asksVersion);
       const reason =
         peers?.type === "rejoin" ? peers.reason : "a recovery has replaced this member's cluster";
       return { type: "rejoin", lines: [`move the data aside, and join: ${reason}`] };
@@ -103,7 +108,7 @@ async function explain(
   }
 }
 
-async function explainJoin(
+async function explainAddition(
   local: LocalMachine,
   target: JoinTarget,
   signal: AbortSignal,
@@ -149,4 +154,47 @@ async function explainJoin(
     isSurplus: isFull && !isDuplicate,
     lines: [headline, ...seen.members.map((member) => describeLiveness(member, seen))],
   };
+}
+
+/**
+ * Explains what a start with a join URL would do. It leaves the data directory alone, takes no lock and opens no port.
+ * @param asksVersion Whether to run the member's program with `--version`. Doctor must not do that, because it examines
+ * other users' commands.
+ */
+export async function explainJoin(
+  given: JoinCommand,
+  logger: Logger,
+  asksVersion = false,
+): Promise<Explanation & Pick<PreparedMachine, "chosen">> {
+  const settings = pinToken(given.settings);
+  const ended = new AbortController();
+  const { signal } = ended;
+  setMaxListeners(0, signal);
+  checkFirstStart(settings, signal);
+  try {
+    const { command, chosen, issue } = await prepareMachine(
+      { ...given, settings },
+      { logger, signal, isDry: true },
+    );
+    await issue();
+    return { ...(await explainCommand(command, logger, signal, asksVersion)), chosen };
+  } finally {
+    ended.abort();
+  }
+}
+
+async function explainCommand(
+  command: JoinCommand,
+  logger: Logger,
+  signal: AbortSignal,
+  asksVersion: boolean,
+): Promise<Explanation> {
+  const { settings } = command;
+  const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
+  const token = createTokenReader(settings, signal, { isReadOnly: true });
+  try {
+    return await explainStart(machine, token, signal, asksVersion);
+  } finally {
+    await port.close();
+  }
 }

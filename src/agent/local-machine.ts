@@ -1,21 +1,18 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
 import { isExpectedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { AddressBook } from "./address-book.ts";
-import type { AgentContext } from "./agent-context.ts";
+import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
 import { MachineBackups } from "./backup/machine-backups.ts";
-import type { Machine } from "./machine.ts";
-import type { MemberProcess } from "./member-program.ts";
-import type { AskAgent } from "./network.ts";
+import type { AskAgent, Machine, MemberProcess } from "./machine.ts";
 import type { InspectionQuery } from "./rules/agent-api.ts";
-import { countUnpromoted, rememberMember } from "./rules/agent-state.ts";
+import { countUnpromoted, rememberMember, toDataStatus } from "./rules/agent-state.ts";
 import { listAgentAddresses, toContact } from "./rules/contact.ts";
-import { toDataStatus } from "./rules/data-status.ts";
 import { isReplaced } from "./rules/lineage.ts";
 import {
   type BackupListing,
   type ClusterMembers,
   type DataStatus,
+  describeSecret,
   hasLeader,
   isKeepingUp,
   isServing,
@@ -27,8 +24,6 @@ import {
 } from "./rules/machine-status.ts";
 import { MemberFailures } from "./rules/member-failures.ts";
 import { sharesUrl } from "./rules/membership/decide-join.ts";
-import { describeSecret } from "./rules/secret-status.ts";
-import { StateStore } from "./state-store.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */

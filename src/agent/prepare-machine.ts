@@ -1,25 +1,31 @@
 /** Completes the settings of a machine with a join URL, before anything else uses them. */
-
 import { globSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
+import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
+import { hasCode, isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { getAgentFolder } from "./member/data/agent-folder.ts";
+import { readPortRecord } from "./api/port-record.ts";
+import { getAgentFolder } from "./member/data/data-location.ts";
 import { describeData } from "./member/data/read-data.ts";
+import { readStateFile } from "./member/data/state-file.ts";
 import type { AgentSettings } from "./member/settings/agent-settings.ts";
-import { applyDefaults } from "./member/settings/apply-defaults.ts";
-import { findGivenHost, listPeerUrls, wantsDefaults } from "./member/settings/default-settings.ts";
+import {
+  applyDefaults,
+  findGivenHost,
+  listPeerUrls,
+  wantsDefaults,
+} from "./member/settings/default-settings.ts";
 import { findAddress, type StartContext } from "./member/settings/find-address.ts";
 import { type PreviousRun, readPreviousRun } from "./member/settings/previous-run.ts";
 import type { JoinCommand } from "./member/settings/read-join-command.ts";
+import { DryRunFiles } from "./tls/certificate-files.ts";
 import { CertificateKeeper } from "./tls/certificate-keeper.ts";
-import { DryRunFiles } from "./tls/dry-run-files.ts";
 import { withOwnCredentials } from "./tls/own-credentials.ts";
-import { findTokenKey } from "./token/open-token.ts";
-import { tryQueryService } from "./token/try-query-service.ts";
+import { findTokenKey, readTokenKey } from "./token/open-token.ts";
+import { tryQueryService } from "./token/token-reader.ts";
 
 export interface PreparedMachine {
   readonly command: JoinCommand;
@@ -161,4 +167,27 @@ function describeSettings(
     "client-tls": describeTls(member.derivedTls.client),
     "auto-compaction-retention": etcd.readSetting("auto-compaction-retention") || "0",
   };
+}
+
+/**
+ * Decides once, at its start, which token an agent belongs to.
+ * Reads the join URL once and stores it in the settings, so that editing its file for the next start does not change a
+ * running agent's key. If the URL is damaged, it names no token, so the machine stays with the token that it remembers
+ * and keeps all its state.
+ * @throws EnvironmentError data_dir
+ */
+export function pinToken(settings: AgentSettings): AgentSettings {
+  const { token, member } = settings;
+  try {
+    const read = { ...token, joinUrl: token.joinUrl ?? readSecretFile(token.secretFile) };
+    const key = readTokenKey(read);
+    return { ...settings, token: { ...read, name: key.token, previousName: key.previous?.token } };
+  } catch (error) {
+    if (!hasCode(error, "bad_secret")) throw error;
+    const state = readStateFile(member.dataDir);
+    const last = state.token === undefined ? readPortRecord(member.dataDir) : state;
+    // Keep the previous token too. The member runs with the certificates from its last start, which may still trust the
+    // previous secret.
+    return { ...settings, token: { ...token, name: last?.token ?? "", previousName: last?.previousToken } };
+  }
 }

@@ -10,13 +10,15 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { access, mkdir, mkdtemp, rename, rmdir } from "node:fs/promises";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
 import {
   EnvironmentError,
+  getErrorCode,
   getErrorMessage,
   hasCode,
   isExpectedError,
@@ -29,31 +31,27 @@ import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
+import { raceWithAbort } from "./abort.ts";
 import { deriveBackupKeys } from "./backup/backup-format.ts";
-import { runBackupJob } from "./backup/jobs/run-backup-job.ts";
-import { JOB_MEMORY_MIB, runJob } from "./backup/jobs/run-job.ts";
-import type { BackupStoreAccess } from "./backup/open-store.ts";
-import type { BuildOptions, Disk } from "./disk.ts";
-import { installStaged } from "./install-staged.ts";
-import { getAgentFolder } from "./member/data/agent-folder.ts";
+import type { BackupStoreAccess } from "./backup/backup-store.ts";
+import { JOB_MEMORY_MIB, runBackupJob, runJob } from "./backup/jobs/run-job.ts";
+import type { BuildOptions, Disk } from "./machine.ts";
 import {
   type DataLocation,
   findExistingFolder,
+  getAgentFolder,
   listAside,
   locateAside,
   locateStaged,
 } from "./member/data/data-location.ts";
-import { withDiskErrors } from "./member/data/disk-errors.ts";
-import { clearData } from "./member/data/move-data-aside.ts";
+import { statData } from "./member/data/member-files.ts";
+import { clearData, explainDiskError, moveDurably, withDiskErrors } from "./member/data/move-data-aside.ts";
 import { hasUnusedLog, readData, readIdentity } from "./member/data/read-data.ts";
-import { statData } from "./member/data/stat-data.ts";
 import { readStateFile, writeStateFile } from "./member/data/state-file.ts";
-import { raceWithAbort } from "./race-with-abort.ts";
 import type { AgentState } from "./rules/agent-state.ts";
-import { BackupError } from "./rules/backups/backup-error.ts";
+import { BackupError } from "./rules/backups/backup-status.ts";
 import type { ListedBackup, StoredData } from "./rules/machine-status.ts";
 import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
-import { tryMoves } from "./try-moves.ts";
 
 export interface MachineDiskOptions extends DataLocation {
   readonly token: string;
@@ -372,4 +370,89 @@ function estimateMemoryMib(storedBytes: number): number {
 function removeAll(paths: readonly string[]): void {
   for (const path of paths)
     withDiskErrors("remove the files of a recovery", () => rmSync(path, { recursive: true, force: true }));
+}
+
+/**
+ * Moves the staged data into place. It skips the steps that are already done, so calling it again after a crash
+ * finishes the job.
+ * @throws EnvironmentError, or a system error.
+ */
+function installStaged(location: DataLocation, logger: Logger): void {
+  const own = getDataPaths(location);
+  const staged = getDataPaths(locateStaged(location));
+  if (existsSync(staged.member)) {
+    clearData(location, "a recovery or a restore has built a new cluster on this machine", logger);
+    removeProxyFolder(location.dataDir);
+    moveDurably(staged.member, own.member);
+  }
+  if (existsSync(staged.wal)) moveDurably(staged.wal, own.wal);
+}
+
+const PROBE = "probe-";
+/** `rmdir` fails with these codes only after every other check has passed, or if there is no folder to move. */
+const HARMLESS = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR"];
+
+/**
+ * Finds out whether `moveDataAside` and `installStaged` would work, and whether a new member could create its log. It
+ * moves no data, so the member may be running.
+ * Every call is asynchronous, so that a hung disk does not block the agent.
+ * @param location Has absolute paths.
+ * @throws EnvironmentError data_dir
+ */
+async function tryMoves(location: DataLocation): Promise<void> {
+  const { dataDir } = location;
+  const { member, snapshots, wal } = getDataPaths(location);
+  const isSeparate = !resolve(wal).startsWith(member + sep);
+  try {
+    await tryStaging(getAgentFolder(dataDir), dataDir);
+    if (isSeparate) await rmdir(await mkdtemp(join(findExistingFolder(dirname(wal)), PROBE)));
+    // A disk that is mounted inside `member` would move along, and the next boot would mount it over the new data.
+    for (const folder of [member, snapshots, wal]) await tryRemoving(folder, folder === wal && isSeparate);
+    for (const path of [member, join(member, "lock"), `${wal}.lock`])
+      await access(path, constants.W_OK).catch(ignoreHarmless);
+  } catch (error) {
+    throw explainDiskError("move the member's data", error);
+  }
+}
+
+/** Moves an empty folder along the way that staged data takes. */
+async function tryStaging(from: string, to: string): Promise<void> {
+  // The data directory exists already. `makeDirectory` would block the agent on a disk that hangs.
+  await mkdir(from, { mode: 0o700 }).catch((error: unknown) => {
+    if (getErrorCode(error) !== "EEXIST") throw error;
+  });
+  const probe = await mkdtemp(join(from, PROBE));
+  const moved = join(to, basename(probe));
+  try {
+    await rename(probe, moved);
+  } catch (error) {
+    await rmdir(probe);
+    throw getErrorCode(error) === "EXDEV" ? createMountError(from, false) : error;
+  }
+  await rmdir(moved);
+}
+
+/**
+ * The system makes the same checks for removing a folder as for renaming it, but `rmdir` cannot remove a folder with
+ * data. If the folder is empty, the member creates it again.
+ */
+async function tryRemoving(folder: string, isWalDir: boolean): Promise<void> {
+  try {
+    await rmdir(folder);
+  } catch (error) {
+    if (getErrorCode(error) === "EBUSY") throw createMountError(folder, isWalDir);
+    ignoreHarmless(error);
+  }
+}
+
+function ignoreHarmless(error: unknown): void {
+  if (!HARMLESS.includes(getErrorCode(error))) throw error;
+}
+
+function createMountError(folder: string, isWalDir: boolean): EnvironmentError {
+  const inner = join(folder, "wal");
+  const advice = isWalDir
+    ? `stop \`quorate join\`, move any log files from ${folder} into a new folder ${inner}, and set --wal-dir to that folder`
+    : "mount the disk at --data-dir itself; a separate disk for the log needs a --wal-dir that is a folder inside it";
+  return new EnvironmentError("data_dir", `${folder} is a mount point, so it cannot be replaced`, { advice });
 }

@@ -1,21 +1,34 @@
-/** Builds the supervisor's ports from an agent's settings. */
-
+/** Implements `Machine` with an agent's settings, real connections and the real clock. */
 import { randomBytes } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
+import type { TlsFlags } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
+import { probeConnection } from "#wire/client/probe-connection.ts";
+import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import {
+  PROTECTION_LEVELS,
+  type Protection,
+  type ProtectionLevel,
+  type Side,
+} from "#wire/signed/protection.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { createAbortableClock } from "./abortable-clock.ts";
+import { createAbortableClock } from "./abort.ts";
 import { AgentPort } from "./api/agent-port.ts";
-import type { Machine } from "./machine.ts";
-import { getAgentFolder } from "./member/data/agent-folder.ts";
-import type { AgentSettings } from "./member/settings/agent-settings.ts";
-import { openMemberNetwork } from "./member-network.ts";
-import type { MemberProgram } from "./member-program.ts";
-import { readProtection } from "./read-protection.ts";
+import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "./machine.ts";
+import { type ClusterAccess, openClusterAccess } from "./member/cluster-access.ts";
+import { getAgentFolder } from "./member/data/data-location.ts";
+import { PeerProbe } from "./member/peer-probe.ts";
+import type { AgentSettings, MemberSettings } from "./member/settings/agent-settings.ts";
+import { EtcdCluster } from "./membership/etcd-cluster.ts";
 import { MachineDisk } from "./real-disk.ts";
+import { isLocalUrl, isPlainUrl, listRemoteUrls } from "./rules/contact.ts";
 import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
 import { openReportMemory } from "./token/report-memory.ts";
 import { TokenReader } from "./token/token-reader.ts";
@@ -74,4 +87,109 @@ export function createTokenReader(
     () => performance.now(),
     previous && createTokenReader({ token: previous, member }, signal, { ...options, isPrevious: true }),
   );
+}
+
+/** Loads the credentials, but does not connect yet. @throws UsageError or EnvironmentError for unusable credentials. */
+export function openMemberNetwork(
+  settings: AgentSettings,
+  askAgent: AskAgent,
+  signal: AbortSignal,
+): MemberNetwork {
+  setMaxListeners(0, signal);
+  const access = openClusterAccess(settings.member, settings.credentials);
+  const probe = new PeerProbe(access, signal, askAgent);
+  return {
+    readViews: (urls) => probe.readViews(urls),
+    isServing: (member) => probe.isServing(member),
+    observeProtection: (member) => observeProtection(member, access, settings.member.derivedTls),
+    openCluster: (location) => new EtcdCluster(location, access, probe),
+  };
+}
+
+const TIMEOUT_MS = 2000;
+/** The maximum number of a member's URLs to call. */
+const URLS_MAX = 16;
+
+/**
+ * Finds out from the outside how a member without an agent is protected, by calling it without a certificate.
+ * Implements `MemberNetwork.observeProtection`. @param derived The sides on which `access` trusts the derived CA.
+ */
+export async function observeProtection(
+  { peerUrls, clientUrls }: Pick<Member, "peerUrls" | "clientUrls">,
+  access: ClusterAccess,
+  derived: Readonly<Record<Side, boolean>>,
+): Promise<Partial<Protection>> {
+  const [peer, client] = await Promise.all([
+    observeSide(peerUrls, derived.peer ? access.peerTls : undefined),
+    observeSide(clientUrls, derived.client ? access.tls : undefined),
+  ]);
+  return { ...(peer && { peer }), ...(client && { client }) };
+}
+
+async function observeSide(
+  urls: readonly string[],
+  derived: ClientTls | undefined,
+): Promise<ProtectionLevel | undefined> {
+  const called = listRemoteUrls(urls).slice(0, URLS_MAX);
+  const levels = await Promise.all(called.map((url) => observeUrl(url, derived)));
+  return PROTECTION_LEVELS.find((level) => levels.includes(level));
+}
+
+async function observeUrl(url: string, derived: ClientTls | undefined): Promise<ProtectionLevel | undefined> {
+  const anonymous = openTlsFiles({ caFile: "", certFile: "", keyFile: "" }, true);
+  const found = await probeConnection(url, anonymous, TIMEOUT_MS);
+  if (isPlainUrl(url)) return found.type === "connected" ? "plain" : undefined;
+  // With TLS 1.3, the handshake succeeds even if the server requires a client certificate, so only a response proves
+  // that it does not.
+  if (found.type === "connected" && found.answer !== "") return "tls";
+  if (found.type !== "connected" && found.type !== "wantsCertificate") return undefined;
+  if (derived === undefined) return "own-ca";
+  const trusting = await probeConnection(url, derived, TIMEOUT_MS, false);
+  if (trusting.type === "wantsCertificate") return "own-ca";
+  if (trusting.type !== "connected") return undefined;
+  return isUnknownAuthority(trusting.shown?.refusal ?? "") ? "own-ca" : "derived";
+}
+
+/** Rates the member's peer and client URLs. The metrics listeners are ignored, because they serve no keys. */
+function readProtection(member: MemberSettings, allowsLess: boolean): Protection {
+  const peer = rateUrls(
+    member.listenPeerUrls,
+    member.advertisePeerUrls,
+    rateTls(member.peerTls, member.derivedTls.peer),
+  );
+  const client = rateUrls(
+    [...member.listenClientUrls, ...member.listenClientHttpUrls],
+    member.advertiseClientUrls,
+    rateTls(member.clientTls, member.derivedTls.client),
+  );
+  const isWeakerLocally = peer.lowest !== peer.remote || client.lowest !== client.remote;
+  return {
+    peer: peer.lowest,
+    client: client.lowest,
+    ...(isWeakerLocally && { remote: { peer: peer.remote, client: client.remote } }),
+    ...(allowsLess && { allowsLess }),
+  };
+}
+
+/**
+ * Rates one side's TLS settings. etcd requires a client certificate whenever it has a CA file, but auto-TLS drops that
+ * file. `--client-cert-auth` alone does not count, because it trusts the system's CAs, from which anybody can get a
+ * certificate.
+ */
+function rateTls({ certFile, trustedCaFile }: TlsFlags, isDerived: boolean): ProtectionLevel {
+  if (isDerived) return "derived";
+  return certFile !== "" && trustedCaFile !== "" ? "own-ca" : "tls";
+}
+
+function rateUrls(
+  listeners: MemberSettings["listenPeerUrls"],
+  advertised: readonly string[],
+  withTls: ProtectionLevel,
+): Record<"lowest" | "remote", ProtectionLevel> {
+  const rate = (urls: readonly string[]): ProtectionLevel => (urls.some(isPlainUrl) ? "plain" : withTls);
+  const listening = listeners.map(({ text }) => text);
+  return {
+    lowest: rate([...listening, ...advertised]),
+    remote: rate([...listening.filter((url) => !isLocalUrl(url)), ...listRemoteUrls(advertised)]),
+  };
 }

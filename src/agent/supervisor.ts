@@ -9,17 +9,15 @@ import { must } from "#lib/assert.ts";
 import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { withScope } from "./abort.ts";
+import { raceWithAbort, withScope } from "./abort.ts";
 import type { AgentContext, Upkeep } from "./agent-context.ts";
 import { LocalMachine } from "./local-machine.ts";
 import type { Machine } from "./machine.ts";
 import { callBack } from "./membership/call-back.ts";
-import { checkStartWithData } from "./membership/check-local-machine.ts";
-import { checkRestart } from "./membership/check-restart.ts";
-import { findMovedPeers } from "./membership/find-moved-peers.ts";
+import { checkRestart, findMovedPeers } from "./membership/check-restart.ts";
 import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
+import { checkStartWithData } from "./membership/newcomer-checks.ts";
 import { openFounding } from "./membership/open-founding.ts";
-import { raceWithAbort } from "./race-with-abort.ts";
 import { AttemptDriver } from "./recovery/attempt-driver.ts";
 import { Greeter } from "./recovery/greeter.ts";
 import { Rehearsal } from "./recovery/rehearsal.ts";
@@ -37,7 +35,7 @@ import {
   recordAttempt,
   rememberLearner,
 } from "./rules/agent-state.ts";
-import { holdBackup } from "./rules/backups/held-backups.ts";
+import { holdBackup } from "./rules/backups/retention.ts";
 import type { Readiness } from "./rules/health/readiness.ts";
 import type { ListedBackup, MachineStatus, MemberExit } from "./rules/machine-status.ts";
 import { type FailedStart, isCrash, type MemberFailures } from "./rules/member-failures.ts";

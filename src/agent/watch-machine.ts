@@ -8,7 +8,7 @@ import type { LocalMachine } from "./local-machine.ts";
 import type { Greeter } from "./recovery/greeter.ts";
 import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
 import { hasLeader, type MachineStatus } from "./rules/machine-status.ts";
-import { listData } from "./rules/silent-members.ts";
+import { listData } from "./rules/machine-survey.ts";
 import { createWaitLog } from "./rules/wait-log.ts";
 import { Announcer } from "./token/announcer.ts";
 

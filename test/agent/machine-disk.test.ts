@@ -3,9 +3,9 @@ import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { fetchBackup } from "#agent/backup/jobs/read-backups.ts";
+import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
 import { backUpStopped } from "#agent/backup/jobs/replay-jobs.ts";
-import { scanDatabase } from "#agent/member/data/scan-database.ts";
+import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { createWal, walExists } from "#etcd/wal/wal.ts";

@@ -2,19 +2,20 @@
  * The calls behind the agent's interfaces, against real members in this process. The simulator tests the rules with
  * stand-ins for these calls, and test/interop/agent repeats the main ones with etcd.
  */
+
 import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { withScope } from "#agent/abort.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { backUpRunning } from "#agent/backup/jobs/backup-jobs.ts";
-import { fetchBackup, listBackups } from "#agent/backup/jobs/read-backups.ts";
-import { readClusterHead } from "#agent/backup/read-cluster-head.ts";
-import { takeTurn } from "#agent/backup/take-turn.ts";
+import { backUpRunning, fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
+import { takeTurn } from "#agent/backup/keep-backing-up.ts";
+import { readClusterHead } from "#agent/backup/save-snapshot.ts";
 import { LocalMachine } from "#agent/local-machine.ts";
+import type { OpenCluster } from "#agent/machine.ts";
 import { openClusterAccess } from "#agent/member/cluster-access.ts";
-import { scanDatabase } from "#agent/member/data/scan-database.ts";
+import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { ChildMember } from "#agent/member/process/child-member.ts";
@@ -23,14 +24,11 @@ import { readCluster } from "#agent/member/read-cluster.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { openMemberNetwork } from "#agent/member-network.ts";
-import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
+import { LeaderCluster } from "#agent/membership/remove-members.ts";
 import { updatePeerUrls } from "#agent/membership/update-peer-urls.ts";
-import type { OpenCluster } from "#agent/network.ts";
-import { createMachine, createTokenReader } from "#agent/real-machine.ts";
+import { createMachine, createTokenReader, openMemberNetwork } from "#agent/real-machine.ts";
 import { JOIN_LOCK_KEY } from "#agent/rules/membership/join-record.ts";
-import { checkHealing } from "#agent/upkeep/check-healing.ts";
-import { openMaintenance } from "#agent/upkeep/open-maintenance.ts";
+import { checkHealing, openMaintenance } from "#agent/upkeep/create-upkeep.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Machine } from "#agent/machine.ts";
-import { getAgentFolder } from "#agent/member/data/agent-folder.ts";
+import { getAgentFolder } from "#agent/member/data/data-location.ts";
 import { ChildProgram } from "#agent/member/process/child-program.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";

@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { findMatchingLines, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
-const SHORT_LIVED = /^src\/(?:agent\/operator|tools\/(?:ctl|doctor)|cli\/commands\/token)\//;
+const SHORT_LIVED =
+  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/token\/)/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
@@ -23,7 +24,7 @@ const AT_START = [
   "src/etcd/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/backup/jobs/job-table.ts",
-  "src/agent/backup/open-destination.ts",
+  "src/agent/backup/backup-store.ts",
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",
   "src/wire/web/assets.ts",

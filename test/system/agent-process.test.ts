@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { identifyProcess } from "#agent/member/process/process-identity.ts";
+import { identifyProcess } from "#agent/member/process/orphan.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "../support/lab/binaries.ts";
 import { type Member, READY, startMember, waitUntilHealthy } from "../support/lab/etcd.ts";
 import { eventually, observe } from "../support/lab/eventually.ts";

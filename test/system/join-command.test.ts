@@ -4,7 +4,7 @@ import { existsSync, readlinkSync, realpathSync, rmSync, writeFileSync } from "n
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { identifyProcess } from "#agent/member/process/process-identity.ts";
+import { identifyProcess } from "#agent/member/process/orphan.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { PASS_TRIAL } from "../interop/agent/under-join.ts";

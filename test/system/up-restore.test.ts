@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
-import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
+import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";

@@ -4,16 +4,16 @@ import { connect, type Socket } from "node:net";
 import { isAbsolute } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { readBody } from "#lib/bytes/read-body.ts";
-import { getErrorMessage } from "#lib/errors.ts";
+import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { shortenSocketPath } from "#lib/files/socket-file.ts";
+import { IoTimeout } from "#lib/io-timeout.ts";
 import { openSocket } from "#wire/client/dial.ts";
 import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
+import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
 import type { ConnectionFailure } from "../rules/machine-survey.ts";
-import { OTHER_PROGRAM, toCertificateFailure } from "./connection-failure.ts";
-import { CONNECT_TIMEOUT_MS, limitWait } from "./limit-wait.ts";
 import type { CallerTls } from "./port-tls.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
@@ -172,3 +172,93 @@ function verifyServer(socket: TLSSocket, tls: CallerTls): ConnectionFailure | un
 }
 
 const ignore = (): void => undefined;
+
+/**
+ * A running machine accepts a connection at once, because the kernel does that. The timeout allows for one lost packet.
+ */
+export const CONNECT_TIMEOUT_MS = 2000;
+
+/**
+ * Awaits `wait`, and destroys the socket if the signal aborts or the time runs out. A timeout has the code ETIMEDOUT.
+ * @param wait Must reject when the socket fails.
+ */
+export async function limitWait<T>(
+  socket: Socket,
+  ms: number,
+  signal: AbortSignal,
+  wait: Promise<T>,
+): Promise<T> {
+  const timeout = new IoTimeout(ms, () =>
+    socket.destroy(Object.assign(new Error("timed out"), { code: "ETIMEDOUT" })),
+  );
+  const cancel = (): void => void socket.destroy(new Error("canceled"));
+  // Many calls share one signal, and Node warns about more than ten listeners on it.
+  const own = AbortSignal.any([signal]);
+  if (own.aborted) cancel();
+  own.addEventListener("abort", cancel);
+  try {
+    return await wait;
+  } finally {
+    timeout.clear();
+    own.removeEventListener("abort", cancel);
+  }
+}
+
+export const TIMED_OUT: ConnectionFailure = { type: "timeout", text: "timed out" };
+export const CLOSED: ConnectionFailure = { type: "error", text: "connection closed without an answer" };
+export const OTHER_PROGRAM: ConnectionFailure = { type: "foreign", text: "another program answers" };
+export const CERTIFICATE_REJECTED: ConnectionFailure = {
+  type: "certificate",
+  text: "it rejects our certificate",
+};
+
+const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };
+const NO_ROUTE: ConnectionFailure = { type: "timeout", text: "no route to host" };
+const UNKNOWN_HOST: ConnectionFailure = { type: "error", text: "unknown host" };
+
+const BY_CODE: Readonly<Record<string, ConnectionFailure>> = {
+  ECONNREFUSED: REFUSED,
+  ENOENT: REFUSED,
+  ETIMEDOUT: TIMED_OUT,
+  EHOSTUNREACH: NO_ROUTE,
+  ENETUNREACH: NO_ROUTE,
+  ENOTFOUND: UNKNOWN_HOST,
+  EAI_AGAIN: UNKNOWN_HOST,
+  ECONNRESET: CLOSED,
+  EPIPE: CLOSED,
+  ERR_SSL_WRONG_VERSION_NUMBER: OTHER_PROGRAM,
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: OTHER_PROGRAM,
+};
+
+/** Descriptions of the TLS alerts that the other side may send, by number (RFC 8446 §6). */
+const ALERT_TEXTS: Readonly<Record<string, string>> = {
+  40: "it rejects our certificate or our cipher suites",
+  45: "it rejects our certificate as expired or not yet valid",
+  48: "it does not trust the CA of our certificate",
+  70: "it rejects our TLS version",
+  116: "it requires a certificate from its own CA",
+};
+
+/** Classifies an error from a socket or an HTTP request. */
+export function toConnectionFailure(error: unknown): ConnectionFailure {
+  const [, alert] = /SSL alert number (\d+)/.exec(getErrorMessage(error)) ?? [];
+  if (alert !== undefined)
+    return { type: "certificate", text: ALERT_TEXTS[alert] ?? CERTIFICATE_REJECTED.text };
+  const code = getErrorCode(error);
+  // These are the errors of Node's HTTP parser.
+  if (code.startsWith("HPE_")) return OTHER_PROGRAM;
+  return BY_CODE[code] ?? { type: "error", text: getErrorMessage(error) || code };
+}
+
+/**
+ * Describes why we reject the server's certificate.
+ * @param reason OpenSSL's error code, or the message of one of our own checks.
+ */
+export function toCertificateFailure(reason: string): ConnectionFailure {
+  const type = "certificate";
+  if (reason === "CERT_HAS_EXPIRED") return { type, text: "its certificate has expired" };
+  if (reason === "CERT_NOT_YET_VALID") return { type, text: "its certificate is not valid yet" };
+  if (isUnknownAuthority(reason))
+    return { type, text: "its certificate comes from a CA that we do not trust" };
+  return { type, text: `we reject its certificate (${reason})` };
+}

@@ -21,14 +21,13 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { Listener } from "#wire/server/listener.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { AgentNetwork } from "../machine.ts";
 import type { AgentSettings, MemberSettings } from "../member/settings/agent-settings.ts";
-import type { AgentNetwork } from "../network.ts";
 import type { AgentApi } from "../rules/agent-api.ts";
 import { DEFAULT_AGENT_PORT } from "../rules/contact.ts";
 import { type AgentApp, createAgentApp, trustLocalCallers, trustSignedCallers } from "./agent-app.ts";
 import { AgentClient } from "./agent-client.ts";
-import { getSocketPath } from "./local-socket.ts";
-import { readPortRecord, toClientFiles, writePortRecord } from "./port-record.ts";
+import { getSocketPath, readPortRecord, toClientFiles, writePortRecord } from "./port-record.ts";
 import { findPeerFiles, openPortTls, type PortTls } from "./port-tls.ts";
 import { serveApp } from "./serve-app.ts";
 

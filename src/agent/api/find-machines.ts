@@ -2,7 +2,7 @@
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { Announcement, Report } from "#wire/signed/messages.ts";
-import type { AgentNetwork } from "../network.ts";
+import type { AgentNetwork } from "../machine.ts";
 import { type InspectionQuery, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";

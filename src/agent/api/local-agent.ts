@@ -11,8 +11,7 @@ import {
 } from "#lib/errors.ts";
 import { checkLinks, type Owner, pinFileAsUser } from "#lib/files/foreign-files.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { getSocketPath } from "./local-socket.ts";
-import { type PortRecord, readOwnedPortRecord } from "./port-record.ts";
+import { getSocketPath, type PortRecord, readOwnedPortRecord } from "./port-record.ts";
 
 export interface LocalAgent {
   readonly dataDir: string;

@@ -5,8 +5,9 @@ import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib
 import { formatDuration } from "#lib/flags/flags.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
+import { isSecure } from "../member/cluster-access.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
-import { chooseCluster } from "../rules/health/choose-cluster.ts";
+import { chooseCluster } from "../rules/health/cluster-status-view.ts";
 import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 import { findMachines, type MachineHints, readHints } from "./find-machines.ts";
@@ -135,4 +136,13 @@ function explainAbsence(
   return new EnvironmentError("agent_unreachable", problem, {
     advice: "run `quorate status` with the same --machine",
   });
+}
+
+/**
+ * Returns the voters' client URLs. If any URL has TLS, the plain ones are left out, so that an attacker cannot force
+ * plain text by blocking a port.
+ */
+export function listClientUrls({ members }: ClusterMembers): readonly string[] {
+  const urls = members.filter(({ isLearner }) => !isLearner).flatMap(({ clientUrls }) => clientUrls);
+  return [...new Set(urls.some(isSecure) ? urls.filter(isSecure) : urls)].toSorted();
 }

@@ -5,7 +5,7 @@ import { VERSION } from "#lib/version.ts";
 import { isBackupOverdue } from "../rules/backups/backup-status.ts";
 import { assessServing, judgeOwnMember, type Readiness } from "../rules/health/readiness.ts";
 import { hasLeader, isKeepingUp, type MachineStatus } from "../rules/machine-status.ts";
-import { findShortage } from "../rules/recovery/required-space.ts";
+import { findShortage } from "../rules/recovery/recovery-source.ts";
 
 export const METRICS_CONTENT_TYPE = Registry.PROMETHEUS_CONTENT_TYPE;
 

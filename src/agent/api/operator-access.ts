@@ -1,8 +1,17 @@
-/** Chooses the certificates with which an operator's command calls the agents and the members' peer URLs. */
+/** Chooses the certificates with which an operator's command calls the agents and the members. */
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
+import type { ClientTls } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import type { AgentNetwork } from "../network.ts";
+import type { AgentNetwork } from "../machine.ts";
+import {
+  isSecure,
+  type MemberCredentials,
+  type OperatorAccess,
+  openClientAccess,
+  openOperatorAccess,
+} from "../member/cluster-access.ts";
 import { AgentClient } from "./agent-client.ts";
 import { findLocalAgent, type LocalAgent, openRecordedKey } from "./local-agent.ts";
 import type { PortRecord } from "./port-record.ts";
@@ -77,4 +86,70 @@ function choosePeerFiles(
   throw new UsageError(`the agents require a certificate from the CA in ${caFile}`, {
     advice: "set --peer-cert and --peer-key",
   });
+}
+
+export interface MemberAccess extends OperatorAccess {
+  /** Whether the certificates come from the secret, and not from files. */
+  readonly isDerived: boolean;
+}
+
+/**
+ * Chooses the credentials with which an operator's command calls the members' client URLs.
+ * Uses the certificate files from the flags, or else the local agent's files, or else derives a certificate from the
+ * secret.
+ * @throws the same errors as `openOperatorAccess`.
+ */
+export async function openMemberAccess(
+  key: TokenKey,
+  credentials: MemberCredentials,
+  local = findLocalAgent(key),
+): Promise<MemberAccess> {
+  const recorded = hasTlsSettings(credentials) ? undefined : local?.record?.clientFiles;
+  const chosen =
+    recorded === undefined
+      ? credentials
+      : {
+          ...credentials,
+          ...recorded,
+          key: openRecordedKey(local, recorded.key, "--cacert, --cert and --key"),
+        };
+  if (hasTlsSettings(chosen)) return { ...openOperatorAccess(chosen), isDerived: false };
+  const { user } = openClientAccess(chosen);
+  return {
+    user,
+    tls: await deriveClientTls(key, "client CA"),
+    allowsClient: (url) => user === undefined || chosen.insecureTransport || isSecure(url),
+    isDerived: true,
+  };
+}
+
+/** Returns the advice for a failed TLS handshake with a member. */
+export function explainCertificates({ isDerived }: Pick<MemberAccess, "isDerived">): string {
+  return isDerived
+    ? "if the cluster has its own CA for clients, set --cacert, --cert and --key, or run the command as root on a member; otherwise check that the join URL is the current one"
+    : "check --cacert, --cert and --key, and their ETCDCTL_ variables; leave them all out unless the cluster has its own CA for clients";
+}
+
+function hasTlsSettings({ cacert, cert, key, insecureSkipTlsVerify }: MemberCredentials): boolean {
+  return cacert !== "" || cert !== "" || key !== "" || insecureSkipTlsVerify;
+}
+
+/**
+ * etcd uses the certificate's common name as the user name, so the caller needs no password if authentication is
+ * enabled.
+ */
+const ROOT_USER = "root";
+
+/**
+ * Issues a certificate with which a holder of the secret calls the members. It exists only in memory. The connection
+ * trusts only the derived CA, and the previous secret's CA if the key has one.
+ */
+export async function deriveClientTls(key: TokenKey, purpose: "peer CA" | "client CA"): Promise<ClientTls> {
+  const { DerivedAuthority } = await import("../tls/derived-authority.ts");
+  const authority = new DerivedAuthority(key, purpose);
+  const identity = authority.issue({ commonName: ROOT_USER, hosts: [], usages: ["client"] });
+  const secureContext = loadNodeTls().createSecureContext(identity);
+  // Skip the host name check. Every machine can issue a certificate for any host, so the check would only break
+  // aliases. An application still cannot pose as a member, because its certificate is not valid for a server.
+  return { options: () => ({ secureContext, checkServerIdentity: () => undefined }) };
 }

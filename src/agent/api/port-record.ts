@@ -6,7 +6,7 @@ import { type Owner, readForeignFile } from "#lib/files/foreign-files.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Schema } from "#lib/schema.ts";
 import type { MemberCredentials } from "../member/cluster-access.ts";
-import { getAgentFolder } from "../member/data/agent-folder.ts";
+import { getAgentFolder } from "../member/data/data-location.ts";
 import { PORT } from "../rules/schemas.ts";
 import type { PeerFiles } from "./port-tls.ts";
 
@@ -86,4 +86,9 @@ export async function writePortRecord(dataDir: string, record: PortRecord): Prom
 
 function getRecordPath(dataDir: string): string {
   return join(getAgentFolder(dataDir), "port.json");
+}
+
+/** The Unix socket through which root reaches the agent on its own machine, even if the certificates have expired. */
+export function getSocketPath(dataDir: string): string {
+  return join(getAgentFolder(dataDir), "agent.sock");
 }

@@ -1,8 +1,8 @@
 /** Carries out `quorate backup --now`: every destination that the members use gets one new backup. */
 import { EnvironmentError, isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
-import type { AgentNetwork } from "../network.ts";
-import type { CollectedBackups } from "../rules/backups/collect-backups.ts";
-import { REPAIR_BACKUPS } from "../rules/health/check-backups.ts";
+import type { AgentNetwork } from "../machine.ts";
+import type { CollectedBackups } from "../rules/backups/summarize-backups.ts";
+import { REPAIR_BACKUPS } from "../rules/health/assess-cluster.ts";
 import { type ClusterStatusView, findMembership } from "../rules/health/cluster-status-view.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";

@@ -7,11 +7,11 @@ import { writeFileDurably } from "#lib/files/write-file.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { BackupError } from "../rules/backups/backup-error.ts";
 import { type BackupInfo, compareNewestFirst } from "../rules/backups/backup-info.ts";
+import { BackupError } from "../rules/backups/backup-status.ts";
 import { type RetentionFacts, selectExpired } from "../rules/backups/retention.ts";
-import type { BackupFormat } from "./backup-format.ts";
-import type { Chunks, Destination, StoredFile } from "./destination.ts";
+import { type BackupFormat, type BackupKeys, createEncryptedFormat } from "./backup-format.ts";
+import { type Chunks, type Destination, DirectoryDestination, type StoredFile } from "./destination.ts";
 
 /** A listed backup. Its `bytes` is only the destination's claim, while everything else comes from the name. */
 export interface Backup extends BackupInfo, StoredFile {}
@@ -197,4 +197,32 @@ async function* updateHash(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Arra
     hash.update(chunk);
     yield chunk;
   }
+}
+
+export interface BackupStoreAccess {
+  /** A directory or `s3://BUCKET/PREFIX`. */
+  readonly location: string;
+  readonly keys: BackupKeys;
+}
+
+/**
+ * Opens a cluster's backups from plain data, which a child process can receive. It contacts no destination and creates
+ * no file.
+ */
+export async function openStore({ location, keys }: BackupStoreAccess): Promise<BackupStore> {
+  return new BackupStore(await openDestination(location), createEncryptedFormat(keys));
+}
+
+/**
+ * Opens a destination without contacting it. The S3 library is large, so it is only loaded for a bucket.
+ * @param location A directory or `s3://BUCKET/PREFIX`, as `destinationFlag` accepts it.
+ * @param signal Aborts the requests to a bucket.
+ */
+export async function openDestination(
+  location: string,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<Destination> {
+  if (!location.startsWith("s3://")) return new DirectoryDestination(location);
+  const { S3Destination } = await import("./s3/s3-destination.ts");
+  return new S3Destination(location, signal);
 }

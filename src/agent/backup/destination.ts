@@ -1,4 +1,10 @@
 /** A place for backups: a flat set of named files. */
+import { readdir, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { getErrorCode } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
+import { readFileChunks } from "#lib/files/read-file-chunks.ts";
+import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
 
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -18,4 +24,55 @@ export interface Destination {
   get(name: string): AsyncIterable<Uint8Array>;
   /** Succeeds if the file is already gone. */
   remove(name: string): Promise<void>;
+}
+
+/** An unfinished file that has not grown for this long belongs to a killed process. */
+const ABANDONED_MS = 3_600_000;
+const BACKUP_NAME = /^(?:cluster|discovery)-.*\.(?:backup|db)$/;
+
+/** Keeps backups in a directory, which several machines may share. */
+export class DirectoryDestination implements Destination {
+  readonly location: string;
+
+  constructor(directory: string) {
+    this.location = directory;
+  }
+
+  async *list(prefix: string): AsyncGenerator<StoredFile> {
+    for (const name of (await readdir(this.location).catch(ignoreMissing)) ?? []) {
+      const stats = name.startsWith(prefix) ? await stat(this.#path(name)).catch(ignoreMissing) : undefined;
+      if (stats?.isFile()) yield { name, bytes: stats.size };
+    }
+  }
+
+  async put(name: string, content: Chunks): Promise<void> {
+    makeDirectory(this.location);
+    for (const other of await readdir(this.location)) {
+      if (!BACKUP_NAME.test(parseTemporaryName(other) ?? "")) continue;
+      const stats = await stat(this.#path(other)).catch(ignoreMissing);
+      if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_MS) await this.remove(other);
+    }
+    await writeFileDurably(this.#path(name), 0o600, content);
+  }
+
+  get(name: string): AsyncIterable<Uint8Array> {
+    return readFileChunks(this.#path(name));
+  }
+
+  remove(name: string): Promise<void> {
+    return rm(this.#path(name), { force: true });
+  }
+
+  #path(name: string): string {
+    return join(this.location, name);
+  }
+}
+
+/**
+ * A missing path is normal: only the first backup creates the directory, and another machine may remove a file at any
+ * time.
+ */
+function ignoreMissing(error: unknown): undefined {
+  if (getErrorCode(error) === "ENOENT") return undefined;
+  throw error;
 }

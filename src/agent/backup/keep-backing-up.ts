@@ -3,23 +3,22 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { holdLease } from "#wire/etcd/hold-lease.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
-import { getAgentFolder } from "../member/data/agent-folder.ts";
+import { getAgentFolder } from "../member/data/data-location.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import type { BackupPort, BackupTurn } from "../rules/backups/backup-schedule.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import { readTokenKey } from "../token/open-token.ts";
-import { withConnection } from "../with-connection.ts";
 import { deriveBackupKeys } from "./backup-format.ts";
-import { explainSnapshotError } from "./explain-snapshot-error.ts";
-import { runBackupJob } from "./jobs/run-backup-job.ts";
-import type { BackupStoreAccess } from "./open-store.ts";
-import { readClusterHead } from "./read-cluster-head.ts";
-import { takeTurn } from "./take-turn.ts";
+import type { BackupStoreAccess } from "./backup-store.ts";
+import { runBackupJob } from "./jobs/run-job.ts";
+import { explainSnapshotError, readClusterHead } from "./save-snapshot.ts";
 
 /**
  * A member that waits for its turn or for a quorum reuses its listing for this long, because each listing starts a
@@ -166,4 +165,34 @@ function explain(cause: unknown): unknown {
   return isTemporary
     ? new EnvironmentError("cluster_unavailable", error.problem, { advice: error.advice, cause })
     : error;
+}
+
+const CALL_TIMEOUT_MS = 5000;
+/** If a member dies while it takes a backup, another member can take over after this time. */
+const TURN_TTL_SECONDS = 10;
+
+/**
+ * Tries to take the turn, so that one member at a time takes a backup. The turn is a lease with a fixed ID. Unlike a
+ * lock, a lease leaves no key in the backup and does not raise the revision. The ID depends on the cluster ID, so the
+ * lease inside a backup does not delay a cluster that is restored from it.
+ * @returns a function that ends the turn, or undefined if another member holds it.
+ */
+export async function takeTurn(
+  member: MemberConnection,
+  clusterId: bigint,
+): Promise<(() => Promise<void>) | undefined> {
+  const caller: Parameters<typeof holdLease>[0] = {
+    call: (method, request, { timeoutMs }) => member.call(method, request, performance.now() + timeoutMs),
+  };
+  const grant = holdLease(caller, TURN_TTL_SECONDS, CALL_TIMEOUT_MS, (clusterId >> 1n) | 1n);
+  try {
+    const { lost, release } = await grant;
+    // Do not revoke a lease that has expired, because another member may have taken the same ID since.
+    return () => (lost.aborted ? Promise.resolve() : release());
+  } catch (error) {
+    if (error instanceof EtcdError && error.is("leaseExists")) return undefined;
+    // A full database grants no leases, but urgently needs a backup, so go ahead without the turn.
+    if (error instanceof EtcdError && error.is("noSpace")) return () => Promise.resolve();
+    throw error;
+  }
 }

@@ -1,14 +1,12 @@
 /** Runs a machine's backup schedule while its member runs, and keeps the backup status in the agent's state. */
 import { RefusedError, toProblem } from "#lib/errors.ts";
-import type { AgentContext, BackupKeeper } from "../agent-context.ts";
+import type { AgentContext, BackupKeeper, StateStore } from "../agent-context.ts";
 import type { BackupRequest } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import { type BackupPort, BackupSchedule } from "../rules/backups/backup-schedule.ts";
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
-import { listHeldBackups } from "../rules/backups/held-backups.ts";
-import type { RetentionFacts } from "../rules/backups/retention.ts";
+import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
-import type { StateStore } from "../state-store.ts";
 
 type Local = Pick<AgentContext, "machine" | "token" | "askAgent" | "lineage" | "setFault"> & {
   readonly store: Pick<StateStore, "current" | "remember">;

@@ -2,12 +2,15 @@
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { KV, Maintenance, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
-import { checkSnapshot, type DatabaseScan } from "../member/data/scan-database.ts";
+import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";
+import { BackupError } from "../rules/backups/backup-status.ts";
 
 /**
  * The space to leave free for the member's next log segments, of 64 MB each. A larger snapshot takes longer, so the
@@ -66,4 +69,28 @@ function checkRoom({ folder, copies }: SharedDisk, bytes: number): void {
   throw new Error(
     `the member's disk needs ${formatHumanBytes(needed)} free, but has ${formatHumanBytes(bavail * bsize)} in ${folder}`,
   );
+}
+
+const CALL_TIMEOUT_MS = 5000;
+const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
+
+/**
+ * Reads a cluster's current revision and term.
+ * Makes a linearizable read, so a later snapshot of this member has every write of the earlier terms. @throws EtcdError
+ */
+export async function readClusterHead(
+  member: MemberConnection,
+): Promise<{ readonly revision: number; readonly term: number }> {
+  const { header } = await member.call(KV.Range, ANY_KEY, performance.now() + CALL_TIMEOUT_MS);
+  return { revision: header?.revision ?? 0, term: header?.raftTerm ?? 0 };
+}
+
+/** Explains why a member could not provide a snapshot. */
+export function explainSnapshotError(cause: unknown): BackupError {
+  const { problem, advice } = toProblem(cause);
+  const isDenied = cause instanceof EtcdError && /permission denied|user name is empty/.test(cause.message);
+  return new BackupError("take a snapshot", problem, {
+    advice: isDenied ? "set ETCDCTL_USER or ETCDCTL_CERT to a user with the root role" : advice,
+    cause,
+  });
 }

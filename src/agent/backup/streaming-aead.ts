@@ -5,7 +5,6 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
 import type { Chunks } from "./destination.ts";
-import { splitIntoBlocks } from "./split-into-blocks.ts";
 
 const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
@@ -64,4 +63,32 @@ function deriveSegmentParameters(key: Uint8Array, context: string, header: Buffe
     position.writeUInt32BE(index);
     return [derived, Buffer.concat([header.subarray(1 + KEY_BYTES), position])];
   };
+}
+
+/**
+ * Cuts a stream into blocks. Only the last one may be short, and it is empty only if the stream is. A block is
+ * overwritten when the next one is requested.
+ * @param getBlockBytes Returns the size of the block with this index.
+ */
+export async function* splitIntoBlocks(
+  source: Chunks,
+  getBlockBytes: (index: number) => number,
+): AsyncGenerator<{ block: Buffer; index: number; isLast: boolean }> {
+  let block = Buffer.alloc(getBlockBytes(0));
+  let filled = 0;
+  let index = 0;
+  for await (const chunk of source)
+    for (let at = 0; at < chunk.length; ) {
+      if (filled === block.length) {
+        yield { block, index, isLast: false };
+        filled = 0;
+        index += 1;
+        if (getBlockBytes(index) !== block.length) block = Buffer.alloc(getBlockBytes(index));
+      }
+      const piece = chunk.subarray(at, at + block.length - filled);
+      block.set(piece, filled);
+      at += piece.length;
+      filled += piece.length;
+    }
+  yield { block: block.subarray(0, filled), index, isLast: true };
 }

@@ -1,12 +1,13 @@
 /** The credentials for the member API, and the rules for where they may be sent. */
-
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
-import { UsageError } from "#lib/errors.ts";
+import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
-import type { ConnectionOptions } from "#wire/etcd/member-connection.ts";
+import { type ConnectionOptions, WrongMemberError } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 /** The flags for the member API. They read etcdctl's variables, so that one environment serves both programs. */
 export const ACCESS_FLAGS = {
@@ -113,3 +114,23 @@ function parseUser({ user, password }: MemberCredentials): ConnectionOptions["us
 
 export const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
 const isAutomatic = ({ autoTls, certFile }: TlsFlags): boolean => autoTls && certFile === "";
+
+/** Matches the TLS errors of Go and OpenSSL. After a failed handshake, a gRPC status has only this text to go by. */
+const TLS_FAILURE = /\b(?:x509|tls): |(?:^| )certificate\b|SSL alert number/;
+const WILDCARD_URL = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):/;
+
+/** Classifies the error of a gRPC call to the client URL `url`. */
+export function classifyClientFailure(error: unknown, url?: string): AccessFailure {
+  const message = getErrorMessage(error);
+  const text = url === undefined ? message : `${url}: ${message}`;
+  if (message === RPC_ERRORS.noLeader.message) return { cause: "no-leader", text };
+  if (TLS_FAILURE.test(message)) return { cause: "client-certificate", text };
+  const isWrong = error instanceof WrongMemberError || WILDCARD_URL.test(url ?? "");
+  return { cause: isWrong ? "wrong-address" : "unreachable", text };
+}
+
+/** Classifies an error from `requestMember`, whose cause is the socket's error. */
+export function classifyPeerFailure(error: unknown): AccessFailure {
+  const isTls = error instanceof Error && TLS_FAILURE.test(getErrorMessage(error.cause));
+  return { cause: isTls ? "peer-certificate" : "unreachable", text: getErrorMessage(error) };
+}

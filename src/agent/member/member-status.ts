@@ -15,7 +15,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Metadata } from "#wire/proto/metadata.ts";
 import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { parseMemberMetrics } from "../rules/membership/peer-traffic.ts";
-import { findFirstExpiry, findInvalidCertificate } from "./own-certificates.ts";
+import { findFirstExpiry, findInvalidCertificate } from "./own-connector.ts";
 import { OwnPort, type PortFailure, type PortResult } from "./own-port.ts";
 import { toReportedMember } from "./read-cluster.ts";
 import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts";

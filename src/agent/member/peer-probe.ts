@@ -8,15 +8,14 @@ import { dial } from "#wire/client/dial.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { createAbortableClock } from "../abortable-clock.ts";
-import type { AskAgent } from "../network.ts";
+import { createAbortableClock } from "../abort.ts";
+import type { AskAgent } from "../machine.ts";
+import { skipSilentAgents } from "../rules/agent-api.ts";
 import type { MachineStatus, MemberStatus } from "../rules/machine-status.ts";
 import { type ClusterVersions, parseMinor } from "../rules/membership/check-version.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
-import { skipSilentAgents } from "../rules/skip-silent-agents.ts";
-import { classifyPeerFailure } from "./classify-failure.ts";
-import type { ClusterAccess } from "./cluster-access.ts";
+import { type ClusterAccess, classifyPeerFailure } from "./cluster-access.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
 /** To compute a hash, the member reads its whole database. */

@@ -1,13 +1,20 @@
-/** Both sides of the call-back check, with which a machine finds out whether the other machines can reach it. */
+/**
+ * Both sides of the call-back check, which finds out whether the other machines can reach a newcomer or its learner.
+ */
 
+import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { withScope } from "../abort.ts";
-import type { Machine } from "../machine.ts";
-import type { AgentNetwork } from "../network.ts";
+import type { AgentContext } from "../agent-context.ts";
+import type { AgentNetwork, Machine } from "../machine.ts";
 import { type CallBackRequest, type CallBackResult, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
+import { listVoters, sharesUrl } from "../rules/membership/decide-join.ts";
+import type { Survey } from "../rules/membership/survey.ts";
+import type { VoterProbeResult } from "../rules/membership/watch-learner.ts";
+import type { ProbeLearner } from "./replacement.ts";
 
 /** The maximum number of machines to ask, and of addresses to call for one machine. */
 const CALLS_MAX = 8;
@@ -148,4 +155,56 @@ export async function requestCallBack(
   const timeout = machine.clock(signal).sleep(RESPONSE_TIMEOUT_MS);
   const result = await Promise.race([Promise.any(calls), timeout]).catch(() => undefined);
   return result === undefined ? undefined : { ...result, name: other.name };
+}
+
+/**
+ * Returns a function that collects the evidence for `watchLearner` from the voters, and from the learner's agent. That
+ * function throws only the signal's reason.
+ */
+export function createLearnerProbe(
+  { machine, addresses, askAgent }: AgentContext,
+  clusterId: string,
+  signal: AbortSignal,
+): ProbeLearner {
+  return async (learner, seen) => {
+    const request = { name: learner.name, peerUrls: learner.peerUrls, instance: machine.instance, clusterId };
+    const voters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
+    const queryVoter = async (voter: Member, scope: AbortSignal): Promise<VoterProbeResult | undefined> => {
+      const result = sharesUrl(voter, machine.contact)
+        ? await callBack(machine, request, scope)
+        : await requestCallBack(machine, addresses.withPort(voter), request, scope);
+      return result && { voter: voter.name, failure: result.peerFailure };
+    };
+    const [answers, status] = await Promise.all([
+      withScope(signal, (scope) => Promise.all(voters.map((voter) => queryVoter(voter, scope)))),
+      askAgent(learner),
+    ]);
+    signal.throwIfAborted();
+    const calls = answers.filter((answer) => answer !== undefined);
+    // This machine answers at the address of a learner that it has swapped places with, so that learner only seems reachable.
+    const isDisplaced = status === undefined && sharesUrl(learner, machine.contact);
+    return {
+      calls: calls.length > 0 ? calls : readProbes(learner, voters, seen),
+      position: isDisplaced ? {} : status && (status.member ?? {}),
+    };
+  };
+}
+
+/**
+ * Reads from the voters' metrics whether they have reached the learner. Every member probes its peers every four
+ * seconds, and records the round-trip time once a probe has succeeded. This works without agents, but it takes longer,
+ * and it does not show whether later probes have failed.
+ * Source: etcd `server/etcdserver/api/rafthttp/probing_status.go`.
+ */
+function readProbes(
+  learner: Member,
+  voters: readonly Member[],
+  { traffic }: Survey,
+): readonly VoterProbeResult[] {
+  return voters.flatMap(({ id, name }) => {
+    const roundTrips = traffic.get(id)?.roundTripSeconds;
+    if (roundTrips === undefined) return [];
+    const hasReached = (roundTrips.get(learner.id) ?? 0) > 0;
+    return { voter: name, failure: hasReached ? undefined : `${learner.peerUrls.join(",")} so far` };
+  });
 }

@@ -1,7 +1,7 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
 import type { Member } from "#etcd/members/member.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { withScope } from "../abort.ts";
+import { withConnection, withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
 import { sharesUrl } from "../rules/membership/decide-join.ts";
@@ -13,7 +13,6 @@ import {
   START,
 } from "../rules/membership/decide-restart.ts";
 import { chooseTarget } from "../rules/next-step.ts";
-import { withConnection } from "../with-connection.ts";
 import { toNewcomer } from "./join-cluster.ts";
 import { Restart } from "./restart.ts";
 
@@ -106,4 +105,24 @@ function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string
   if (damage !== undefined)
     return { type: "damaged", reason: damage, nodeId: isOwn ? BigInt(`0x${memberId}`) : undefined };
   return { type: "member", clusterId: BigInt(`0x${clusterId}`), nodeId: BigInt(`0x${memberId}`) };
+}
+
+/**
+ * Finds the new addresses of a member's peers. If a member and all its peers have moved, neither side can dial the
+ * other until the member updates its URLs.
+ * Returns the other members' peer URLs from the list of a cluster that has called this machine's agent. Returns
+ * undefined if that cluster does not have this member, or if the member still runs at its listed address.
+ */
+export async function findMovedPeers(
+  { machine, data, askOtherAgent }: LocalMachine,
+  { clusterId, members }: ClusterMembers,
+  signal: AbortSignal,
+): Promise<readonly string[] | undefined> {
+  const own = members.find(({ id }) => id === data?.memberId);
+  if (own === undefined || clusterId !== data?.clusterId) return undefined;
+  // The check before the start did not reach any peer, so it could not rule out that this disk is a copy.
+  const isCopy = await withScope(signal, (scope) =>
+    machine.openMembers(askOtherAgent, scope).isServing({ ...own, id: BigInt(`0x${own.id}`) }),
+  );
+  return isCopy ? undefined : members.filter((member) => member !== own).flatMap(({ peerUrls }) => peerUrls);
 }

@@ -27,8 +27,8 @@ import {
 } from "#wire/signed/messages.ts";
 import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
+import type { NonceMark } from "../rules/agent-state.ts";
 import { sharesUrl } from "../rules/membership/decide-join.ts";
-import type { NonceMark } from "../rules/nonce-mark.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */

@@ -2,19 +2,16 @@
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { Member } from "#etcd/members/member.ts";
+import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
-import type { Clock, Machine } from "../machine.ts";
-import type { MemberNetwork, OpenCluster } from "../network.ts";
-import type { Newcomer } from "../rules/membership/decide-join.ts";
-import { buildExistingCluster } from "../rules/membership/existing-cluster.ts";
+import type { Clock, Machine, MemberNetwork, OpenCluster } from "../machine.ts";
+import { buildExistingCluster, type Newcomer } from "../rules/membership/decide-join.ts";
 import type { Admission } from "../rules/membership/survey.ts";
 import { getVacancyBackoffMs } from "../rules/membership/watch-learner.ts";
 import type { JoinTarget } from "../rules/next-step.ts";
 import { createWaitLog, type JoinLogger } from "../rules/wait-log.ts";
-import { withConnection } from "../with-connection.ts";
-import { checkLocalMachine, checkNoProxy } from "./check-local-machine.ts";
-import { NewcomerChecks } from "./newcomer-checks.ts";
-import { createLearnerProbe } from "./probe-learner.ts";
+import { createLearnerProbe } from "./call-back.ts";
+import { checkLocalMachine, checkNoProxy, NewcomerChecks } from "./newcomer-checks.ts";
 import { type JoinChecks, type JoinOutcome, poll, Replacement } from "./replacement.ts";
 
 /** `new` and `existing` are values of `--initial-cluster-state`. */

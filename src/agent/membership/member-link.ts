@@ -1,7 +1,6 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
-
 import type { Member } from "#etcd/members/member.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -9,13 +8,18 @@ import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { TxnOperation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
-import { getAlarmAdvice } from "../rules/membership/alarm-advice.ts";
+import { classifyClientFailure } from "../member/cluster-access.ts";
 import { listVoters } from "../rules/membership/decide-join.ts";
-import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, parseJoinRecord } from "../rules/membership/join-record.ts";
+import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
+import {
+  getAlarmAdvice,
+  JOIN_LOCK_KEY,
+  JOIN_RECORD_KEY,
+  parseJoinRecord,
+} from "../rules/membership/join-record.ts";
 import type { JoinLock, Survey } from "../rules/membership/survey.ts";
 import { LOCK_TTL_SECONDS } from "./replacement.ts";
 import type { Leadership } from "./stuck-leader.ts";
-import { withClusterErrors } from "./with-cluster-errors.ts";
 
 const TIMEOUT_MS = 5000;
 
@@ -124,4 +128,36 @@ export class MemberLink {
 
 function rejectWatch(): never {
   throw createUnavailableError("a joining machine does not watch keys");
+}
+
+const DENIALS = [
+  "authFailed",
+  "userEmpty",
+  "permissionDenied",
+  "noPasswordUser",
+  "maintenanceUserEmpty",
+  "maintenancePermissionDenied",
+] as const;
+
+/**
+ * Awaits a call to a member, and converts its `EtcdError` to one of the errors of `RunningCluster`.
+ * @param problem The start of the error message. If it is undefined, the message is derived from the failure.
+ */
+export async function withClusterErrors<T>(problem: string | undefined, call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (cause) {
+    if (!(cause instanceof EtcdError)) throw cause;
+    if (DENIALS.some((name) => cause.is(name))) {
+      const advice =
+        "set ETCDCTL_USER and ETCDCTL_PASSWORD, or ETCDCTL_CERT and ETCDCTL_KEY, for a user with the root role";
+      throw new RefusedError("join_denied", `the cluster denies access to its member API: ${cause.message}`, {
+        advice,
+        cause,
+      });
+    }
+    if (problem === undefined) throw explainAccessFailure([classifyClientFailure(cause)], { cause });
+    const code = cause.is("unhealthy") || cause.is("notEnoughStarted") ? "unhealthy" : "unavailable";
+    throw new EnvironmentError(code, `${problem}: ${cause.message}`, { cause });
+  }
 }

@@ -1,18 +1,17 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
-
 import type { Member } from "#etcd/members/member.ts";
-import { hasCode } from "#lib/errors.ts";
+import { catchRejection, formatProblem, hasCode, RefusedError } from "#lib/errors.ts";
 import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentContext } from "../agent-context.ts";
-import type { MemberNetwork } from "../network.ts";
-import { checkQuota } from "../rules/check-quota.ts";
-import { checkVersion } from "../rules/membership/check-version.ts";
+import type { Machine, MemberNetwork } from "../machine.ts";
+import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
+import type { DataStatus } from "../rules/machine-status.ts";
+import { checkStoredVersion, checkVersion } from "../rules/membership/check-version.ts";
 import { type JoinDecision, listVoters, sharesUrl } from "../rules/membership/decide-join.ts";
 import type { Survey } from "../rules/membership/survey.ts";
-import { isPlainUrl, listRemoteUrls } from "../rules/remote-urls.ts";
+import { checkQuota } from "../rules/space.ts";
 import { checkReachable } from "./call-back.ts";
-import { checkNoProxy, tryProgram } from "./check-local-machine.ts";
 
 /** A check that is older than this is repeated before a change, or after another failed survey. */
 const VALID_MS = 30_000;
@@ -122,5 +121,69 @@ export class NewcomerChecks {
     );
     this.#signal.throwIfAborted();
     return voters;
+  }
+}
+
+/**
+ * Checks that this machine could run a member, without asking another machine.
+ * @throws RefusedError if the member would not start, or if the agent's port could not be opened; the disk's errors.
+ */
+export async function checkLocalMachine(context: AgentContext, signal: AbortSignal): Promise<void> {
+  const { machine } = context;
+  await machine.disk.tryMoves(signal);
+  await tryProgram(context, signal);
+  if (context.programVersion === undefined)
+    machine.logger.warn("cannot tell the version of etcd, so it is not compared with the cluster's", {
+      reason:
+        "the command logs no version, and prints none with --version; a script must pass its arguments on",
+    });
+  const fault = context.getFault("port");
+  if (fault === undefined || machine.contact.agentPort !== undefined) return;
+  const problem = `cannot open the agent's port, so the cluster was not changed: ${fault.problem}`;
+  throw new RefusedError("listen_failed", problem, { advice: fault.advice });
+}
+
+/**
+ * Makes a trial start of the member's program, and records its version.
+ * @throws RefusedError if the member would not start.
+ */
+export async function tryProgram(context: AgentContext, signal: AbortSignal): Promise<void> {
+  context.programVersion = await context.machine.member.tryStart(signal);
+}
+
+/**
+ * Checks a start with data, and records the program's version. Only that version can prevent the start, because a check
+ * that fails on all machines must not stop the cluster.
+ * @returns the other findings, as warnings.
+ * @throws RefusedError incompatible
+ */
+export async function checkStartWithData(
+  context: AgentContext,
+  { format, members }: DataStatus,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { machine } = context;
+  // A package manager may have replaced the program since the last start.
+  context.programVersion = await machine.member.readVersion(signal);
+  const findings = [
+    checkStoredVersion(context.programVersion, format),
+    catchRejection(() => checkNoProxy(machine, members)),
+  ];
+  return findings.flatMap((finding) => (finding ? formatProblem(finding) : []));
+}
+
+/** @throws RefusedError peers_proxied if the member would call one of these machines through an HTTP proxy. */
+export function checkNoProxy({ contact, member }: Machine, others: readonly Contact[]): void {
+  const urls = others.flatMap(({ peerUrls }) => peerUrls).filter((url) => !contact.peerUrls.includes(url));
+  for (const url of urls) {
+    const variable = member.findProxyVariable(url);
+    if (variable === undefined) continue;
+    throw new RefusedError(
+      "peers_proxied",
+      `etcd would call its peer ${url} through the proxy in ${variable}`,
+      {
+        advice: `add the network or the domain of all members to NO_PROXY, or unset ${variable}`,
+      },
+    );
   }
 }

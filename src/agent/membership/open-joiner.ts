@@ -1,5 +1,6 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import {
   buildInitialCluster,
@@ -13,12 +14,12 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
-import { EnvironmentError, hasCode } from "#lib/errors.ts";
+import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { computeMemberId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
-import { hasProxyData, mayHaveVoted } from "../member/data/has-data.ts";
+import { hasProxyData, mayHaveVoted } from "../member/data/read-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import type { MemberStart } from "./join-cluster.ts";
@@ -140,4 +141,42 @@ function toFullResult(cluster: InitialCluster): Extract<MemberStart, { type: "fu
   const count = cluster.members.size;
   const reason = `the cluster is full (${count} of ${count} members have registered), and this machine has no data; ${ADOPT_ADVICE}`;
   return { type: "full", cluster, reason };
+}
+
+/** A member with data starts after this long, even if the service has not answered. */
+const READ_MS = 2000;
+
+/**
+ * Stops the members of an existing cluster from using a new open token, with which other machines would found a second
+ * cluster.
+ * Throws if the token is incomplete and does not list this member. It only checks at the member's first start with that
+ * token. Otherwise anybody with the URL could block the member's restarts.
+ * @throws RefusedError token_unused
+ */
+export async function checkTokenInUse(config: NodeConfig): Promise<void> {
+  const { name, advertisePeerUrls: peerUrls, dataDir } = config;
+  const count = await Promise.race([
+    countIfAbsent(config).catch(() => undefined),
+    sleep(READ_MS, undefined, { ref: false }),
+  ]);
+  if (count === undefined) return;
+  throw new RefusedError(
+    "token_unused",
+    `${dataDir} has the data of a cluster that this token did not found: ${count} have registered, without ${formatMemberValue(name, peerUrls)}, ` +
+      "so other machines could found a second cluster",
+    { advice: "get a join URL for the running cluster with `quorate adopt --endpoints URL`" },
+  );
+}
+
+async function countIfAbsent(config: NodeConfig): Promise<string | undefined> {
+  const { name, advertisePeerUrls: peerUrls } = config;
+  const client = new TokenClient(config, config.discoveryTls, AbortSignal.timeout(READ_MS));
+  const { token } = client.protocol;
+  const mark = openRegistrationMark(getDataPaths(config).member, token, computeMemberId(peerUrls, token));
+  if (mark.exists()) return undefined;
+  const { size, values } = await client.read();
+  if (values.length < size && !values.includes(formatMemberValue(name, peerUrls)))
+    return `${values.length} of ${size} members`;
+  mark.put();
+  return undefined;
 }

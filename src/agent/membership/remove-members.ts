@@ -1,18 +1,31 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
+import type { Member } from "#etcd/members/member.ts";
+import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { createAbortableClock } from "../abortable-clock.ts";
-import type { OperatorAccess } from "../member/cluster-access.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { createAbortableClock, withConnection } from "../abort.ts";
+import type { AgentNetwork } from "../machine.ts";
+import { classifyClientFailure, type OperatorAccess } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
+import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { formatMemberLabel } from "../rules/membership/decide-join.ts";
+import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
+import type { Roster } from "../rules/membership/decide-leave.ts";
+import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/join-record.ts";
+import { parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
+import type { JoinLock } from "../rules/membership/survey.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";
 import { openReportMemory } from "../token/report-memory.ts";
-import { withConnection } from "../with-connection.ts";
-import { Departure, type DepartureEvents } from "./departure.ts";
-import { LeaderCluster } from "./leader-cluster.ts";
+import { Departure, type DepartureEvents, type ShrinkingCluster } from "./departure.ts";
+import { MemberLink } from "./member-link.ts";
+import { StuckLeader } from "./stuck-leader.ts";
 
 export interface Removal {
   readonly token: Reporter["token"];
@@ -79,4 +92,191 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
         );
     }
   });
+}
+
+const METRICS_TIMEOUT_MS = 2000;
+
+/** Implements ShrinkingCluster through one connection to the leader, which it finds at the members' client URLs. */
+export class LeaderCluster implements ShrinkingCluster {
+  readonly #clusterId: bigint;
+  readonly #access: OperatorAccess;
+  readonly #open = new Set<MemberConnection>();
+  #members: readonly Member[];
+  #link: MemberLink | undefined;
+  #leaderId: bigint | undefined;
+  #answering: ReadonlySet<bigint> = new Set();
+  readonly #stuck = new StuckLeader(() => performance.now());
+  #isClosed = false;
+
+  constructor({ clusterId, members }: ClusterMembers, access: OperatorAccess) {
+    this.#clusterId = BigInt(`0x${clusterId}`);
+    this.#members = members.map((member) => ({ ...member, id: BigInt(`0x${member.id}`) }));
+    this.#access = access;
+  }
+
+  /** The link through which the last roster was read. */
+  get link(): MemberLink {
+    return must(this.#link, () => "a lock or a change must follow a roster");
+  }
+
+  async readRoster(): Promise<Roster> {
+    for (let isSecond = false; ; isSecond = true) {
+      if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
+      const seen = await this.link.read();
+      this.#members = seen.members;
+      this.#leaderId = seen.leaderId;
+      if (seen.leaderId === this.link.memberId) {
+        const healthy = await this.#findHealthy();
+        const isComplete = listVoters(seen).every(({ id }) => healthy.has(id));
+        return {
+          ...seen,
+          healthy,
+          receivedBytes: isComplete ? undefined : await this.#readReceived(seen.leaderId),
+        };
+      }
+      // Mark the link as failed, so that a lock that was taken through it can no longer authorize a change.
+      this.link.failure = "the leader has changed";
+      if (isSecond)
+        throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(seen.leaderId)}`);
+    }
+  }
+
+  tryLock(): Promise<JoinLock | undefined> {
+    return this.link.tryLock();
+  }
+
+  async remove(id: bigint, timeoutMs: number): Promise<void> {
+    const call = this.link.call(
+      `cannot remove member ${formatId(id)}`,
+      Cluster.MemberRemove,
+      { id },
+      timeoutMs,
+    );
+    await this.#stuck.watch(call, this.link.describeLeadership(this.#members, this.#answering, id));
+  }
+
+  async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
+    const problem = `cannot make ${formatId(targetId)} the leader`;
+    await this.link.call(problem, Maintenance.MoveLeader, { targetId }, timeoutMs);
+  }
+
+  async markLeft({ id, name }: Member): Promise<void> {
+    const { link } = this;
+    if (name !== "") await link.put(LEFT_NAMES_KEY, withLeftName(await link.get(LEFT_NAMES_KEY), name));
+    await link.put(LEFT_KEY, withLeft(await link.get(LEFT_KEY), id));
+  }
+
+  async isMarkedLeft(name: string): Promise<boolean> {
+    const values = [await this.link.get(LEFT_KEY), await this.link.get(LEFT_NAMES_KEY)];
+    return values.some((value) => value.split(" ").includes(encodeURIComponent(name)));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#open) connection.close();
+  }
+
+  async #connect(): Promise<void> {
+    this.#drop(this.#link?.connection);
+    const voters = listVoters({ members: this.#members });
+    const leader = voters.filter(({ id }) => id === this.#leaderId);
+    this.#leaderId = undefined;
+    const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#connectAndVerify(member));
+    const first = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+      const reasons = errors.map(getErrorMessage).join("; ");
+      const causes = errors.map(({ cause }: Error) => classifyClientFailure(cause).cause);
+      const isLeaderless = causes.includes("no-leader");
+      if (2 * causes.filter((cause) => cause === "client-certificate").length > voters.length)
+        throw new EnvironmentError(
+          "certificate_rejected",
+          `the TLS handshake with the members failed: ${reasons}`,
+        );
+      throw new EnvironmentError(
+        isLeaderless ? "no_leader" : "unavailable",
+        `no member that has a leader answers: ${reasons}`,
+      );
+    });
+    const dropUnlessFirst = (connection: MemberConnection): void => {
+      if (connection !== first) this.#drop(connection);
+    };
+    for (const attempt of attempts) void attempt.then(dropUnlessFirst, () => undefined);
+    this.#link = new MemberLink(first);
+  }
+
+  async #findHealthy(): Promise<ReadonlySet<bigint>> {
+    const healthy = new Set<bigint>();
+    const check = async (member: Member): Promise<void> => {
+      try {
+        this.#drop(await this.#connectAndVerify(member));
+      } catch (error) {
+        // A learner rejects watches, so this particular rejection shows that it is running.
+        const isRejected =
+          error instanceof Error && getErrorMessage(error.cause) === RPC_ERRORS.learnerUnsupported.message;
+        if (!member.isLearner || !isRejected) return;
+      }
+      healthy.add(member.id);
+    };
+    await Promise.all(this.#members.map(check));
+    this.#answering = healthy;
+    return healthy;
+  }
+
+  /**
+   * Reads how many bytes the leader has received from each peer. A member that this machine cannot reach may still be
+   * talking to the leader.
+   */
+  async #readReceived(leaderId: bigint): Promise<Roster["receivedBytes"]> {
+    const options = { tls: this.#access.tls.options, timeoutMs: METRICS_TIMEOUT_MS };
+    const request = { method: "GET", path: "/metrics" } as const;
+    const page = await requestMember(this.link.connection.endpoint, request, options).catch(() => undefined);
+    return toPeerTraffic(page && parseMemberMetrics(page.body, leaderId))?.receivedBytes;
+  }
+
+  /**
+   * Connects to a member, and verifies that the server has that member's IDs and serves. It does not send the
+   * password.
+   */
+  async #connectAndVerify({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
+    const identity = { clusterId: this.#clusterId, memberId };
+    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS, which is needed to send the password" : ""}`;
+    let cause: unknown;
+    for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
+      const connection = new MemberConnection(url, { ...this.#access, identity });
+      this.#open.add(connection);
+      try {
+        await connection.verify();
+        await connection.checkServing();
+        return connection;
+      } catch (error) {
+        this.#drop(connection);
+        problem = `${url}: ${getErrorMessage(error)}`;
+        cause = error;
+      }
+    }
+    throw new EnvironmentError("unavailable", problem, { cause });
+  }
+
+  #drop(connection: MemberConnection | undefined): void {
+    if (connection !== undefined && this.#open.delete(connection)) connection.close();
+  }
+}
+
+/**
+ * Finds the cluster size that `quorate leave` must maintain.
+ * Returns the largest size that the report or any member's agent knows. The agents are asked because the service may
+ * show an old report with a smaller size. Never rejects.
+ */
+export async function confirmSize(
+  network: AgentNetwork,
+  cluster: ClusterMembers & { readonly size?: number | undefined },
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const querySize = async (address: string): Promise<number | undefined> => {
+    const { data, size } = await network.connect(address, signal).status();
+    return data?.clusterId === cluster.clusterId ? size : undefined;
+  };
+  const addresses = cluster.members.flatMap(listAgentAddresses);
+  const answers = await Promise.all(addresses.map((address) => querySize(address).catch(() => undefined)));
+  const sizes = [cluster.size, ...answers].filter((each) => each !== undefined);
+  return sizes.length === 0 ? undefined : Math.max(...sizes);
 }

@@ -10,13 +10,13 @@ import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { withScope } from "../abort.ts";
+import { withConnection, withScope } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
+import type { ClusterLocation } from "../machine.ts";
 import { openClusterAccess } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
-import type { ClusterLocation } from "../network.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import { formatMemberLabel } from "../rules/membership/decide-join.ts";
@@ -24,11 +24,10 @@ import { decideMove, findDisplacedPeers, isParked } from "../rules/membership/de
 import { hasMoved } from "../rules/membership/decide-restart.ts";
 import { JOIN_RECORD_KEY } from "../rules/membership/join-record.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
-import { withConnection } from "../with-connection.ts";
 import { callAgent, requestCallBack } from "./call-back.ts";
+import { withClusterErrors } from "./member-link.ts";
 import { POLL_MS } from "./replacement.ts";
 import { listMemberPeerUrls, type MemberSearch, verifyMember } from "./verify-member.ts";
-import { withClusterErrors } from "./with-cluster-errors.ts";
 
 const TIMEOUT_MS = 5000;
 /**

@@ -8,12 +8,11 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { classifyClientFailure } from "../member/classify-failure.ts";
-import type { ClusterAccess } from "../member/cluster-access.ts";
+import { type ClusterAccess, classifyClientFailure } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
+import { isLocalUrl } from "../rules/contact.ts";
 import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
 import { type AccessFailure, explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
-import { isLocalUrl } from "../rules/remote-urls.ts";
 
 /** The maximum number of URLs to contact from one list. */
 const URLS_MAX = 64;

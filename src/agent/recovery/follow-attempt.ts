@@ -4,8 +4,7 @@
  */
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Clock } from "../machine.ts";
-import type { AgentNetwork } from "../network.ts";
+import type { AgentNetwork, Clock } from "../machine.ts";
 import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import { sharesUrl } from "../rules/membership/decide-join.ts";

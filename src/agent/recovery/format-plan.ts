@@ -6,13 +6,12 @@ import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing } from "../rules/machine-status.ts";
-import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
+import { type AnsweringMachine, describeSilence, type MachineSurvey } from "../rules/machine-survey.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import { formatTime, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
 import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
-import { describeSilence } from "../rules/silent-members.ts";
 
 const USERS_GO_BACK =
   "Users and roles go back too. If you enabled users after that backup, EVERY CLIENT GETS FULL ACCESS until you enable them again.";

@@ -10,7 +10,7 @@ import { findMachines, type MachineHints } from "../api/find-machines.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
 import { hasLeader } from "../rules/machine-status.ts";
-import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts";
+import type { AnsweringMachine, MachineSurvey, SilentMember } from "../rules/machine-survey.ts";
 import type { Attempt } from "../rules/recovery/attempt.ts";
 import { createOrder, type FullPlan } from "../rules/recovery/confirm-plan.ts";
 import { planRecovery, type RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
@@ -19,7 +19,6 @@ import {
   formatExactCommand,
   type RecoveryRequest,
 } from "../rules/recovery/recovery-request.ts";
-import type { SilentMember } from "../rules/silent-members.ts";
 import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
 import { formatPlan, formatSources, joinNames, listPlanWarnings } from "./format-plan.ts";
 

@@ -5,7 +5,7 @@
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { checkReachable } from "../membership/call-back.ts";
-import { checkNoProxy, tryProgram } from "../membership/check-local-machine.ts";
+import { checkNoProxy, tryProgram } from "../membership/newcomer-checks.ts";
 import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";

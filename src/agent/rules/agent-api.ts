@@ -1,5 +1,4 @@
 /** The calls at an agent's port. The supervisor implements them, and the client sends them. Pure. */
-
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Greeting } from "./agent-state.ts";
 import type { Contact } from "./contact.ts";
@@ -7,6 +6,7 @@ import type { ListedBackup, MachineStatus } from "./machine-status.ts";
 import type { ConnectionFailure } from "./machine-survey.ts";
 import type { Attempt } from "./recovery/attempt.ts";
 import type { BackupOrigin, RecoveryOrder } from "./recovery/recovery-request.ts";
+import type { JoinClock } from "./wait-log.ts";
 
 /** A client throws NoAnswerError, or the agent's own RefusedError or EnvironmentError. Every call is safe to repeat. */
 export interface AgentApi {
@@ -64,4 +64,36 @@ export class NoAnswerError extends EnvironmentError {
     super("agent_unreachable", `cannot reach the agent at ${address}: ${failure.text}`, options);
     this.failure = failure;
   }
+}
+
+/** How long to wait for an agent that was silent last time. A later response still counts for the next round. */
+const SILENT_TIMEOUT_MS = 300;
+/** With more silent agents than this, all are forgotten. */
+const SILENT_MAX = 64;
+
+/**
+ * Keeps an agent behind a firewall, or on a dead machine, from delaying every round of status queries.
+ * Wraps a query so that it waits only briefly for an agent that was silent last time.
+ * @param query Never rejects, and returns undefined for a silent agent. The returned function does the same.
+ */
+export function skipSilentAgents<M extends { readonly id: bigint }, A>(
+  query: (member: M) => Promise<A | undefined>,
+  clock: JoinClock,
+): (member: M) => Promise<A | undefined> {
+  const silent = new Set<bigint>();
+  const queryAndRemember = async (member: M): Promise<A | undefined> => {
+    const answer = await query(member);
+    if (silent.size >= SILENT_MAX) silent.clear();
+    if (answer === undefined) silent.add(member.id);
+    else silent.delete(member.id);
+    return answer;
+  };
+  return (member) => {
+    if (!silent.has(member.id)) return queryAndRemember(member);
+    const timeout = clock.sleep(SILENT_TIMEOUT_MS).then(
+      () => undefined,
+      () => undefined,
+    );
+    return Promise.race([queryAndRemember(member), timeout]);
+  };
 }

@@ -2,8 +2,16 @@
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
-import { isReplaced, type Lineage, REPORTED_GENERATION_MAX } from "./lineage.ts";
-import type { ClusterMembers, LastWrite } from "./machine-status.ts";
+import {
+  comparePositions,
+  findReplaced,
+  hasLostWrites,
+  isReplaced,
+  type Lineage,
+  REPORTED_GENERATION_MAX,
+  toGeneration,
+} from "./lineage.ts";
+import type { ClusterMembers, DataStatus, LastWrite, StoredData } from "./machine-status.ts";
 import { hasMoved } from "./membership/decide-restart.ts";
 import { type AbortedAttempt, type Attempt, isHigher, type OpenAttempt } from "./recovery/attempt.ts";
 import type { ReportHint } from "./recovery/recovery-request.ts";
@@ -251,4 +259,54 @@ function abortOwn(state: AgentState, matches: (attempt: Attempt) => boolean, why
 
 export function createSupersededError(): RefusedError {
   return new RefusedError("attempt_superseded", SUPERSEDED.problem, { advice: SUPERSEDED.advice });
+}
+
+/**
+ * A nonce on a founder's disk, which shows that this is the machine that has registered. Its presence proves that the
+ * member has never voted, so it must be removed once the member has data.
+ */
+export interface NonceMark {
+  read(): string | undefined;
+  /** Stores a new random nonce durably. */
+  create(): string;
+  remove(): void;
+}
+
+/** Combines what a data directory's files say with what the agent remembers about them. */
+export function toDataStatus(stored: StoredData, { member, lineage, lastWrite }: AgentState): DataStatus {
+  // A damaged log may have lost its member ID. Unless the data was moved aside, assume that it is the remembered
+  // member's.
+  const isRemembered =
+    stored.memberId === undefined ? stored.folder === undefined : stored.memberId === member?.memberId;
+  const remembered = isRemembered ? member : undefined;
+  const clusterId = stored.clusterId ?? remembered?.clusterId;
+  const memberId = stored.memberId ?? remembered?.memberId;
+  const recorded = lineage?.clusterId === clusterId ? lineage : findReplaced(lineage, clusterId);
+  const hasLeft = remembered?.removal === "left" || lineage?.leftIds.some((id) => id === memberId) === true;
+  const state = stored.damage === undefined ? (remembered?.removal ?? "intact") : "damaged";
+  return {
+    ...correctAge(stored, lastWrite),
+    clusterId,
+    memberId,
+    members: stored.members.length > 0 ? stored.members : (remembered?.members ?? []),
+    state: hasLeft ? "left" : state,
+    generation:
+      recorded?.generation ?? remembered?.generation ?? toGeneration(stored.contents?.revision ?? 0),
+    hasLostWrites: hasLostWrites(lineage, stored),
+  };
+}
+
+/**
+ * Corrects the time of the last write. A start touches the files, so if the log has not grown since then, the
+ * remembered time is the true one.
+ */
+function correctAge(stored: StoredData, remembered: LastWrite | undefined): StoredData {
+  const { lastWrite, contents } = stored;
+  if (lastWrite === undefined || lastWrite.memberId !== remembered?.memberId) return stored;
+  if (comparePositions(lastWrite.entry, remembered.entry) !== 0) return stored;
+  return {
+    ...stored,
+    lastWrite: remembered,
+    contents: contents && { ...contents, writtenAt: remembered.time },
+  };
 }

@@ -1,4 +1,4 @@
-/** Where a machine's agent can be reached. Pure. */
+/** Where a machine's agent can be reached, and which URLs other machines can use. Pure. */
 
 export const DEFAULT_AGENT_PORT = 2384;
 
@@ -24,4 +24,21 @@ export function listAgentAddresses({ peerUrls, agentPort = DEFAULT_AGENT_PORT }:
 /** Copies only the fields of `Contact` from a larger object. */
 export function toContact({ name, peerUrls, agentPort }: Contact): Contact {
   return { name, peerUrls, agentPort };
+}
+
+const LOCAL_URL = /^(?:unixs?:|https?:\/\/(?:localhost|127\.[\d.]+|\[::1\]):)/;
+
+export function isLocalUrl(url: string): boolean {
+  return LOCAL_URL.test(url);
+}
+
+export function isPlainUrl(url: string): boolean {
+  return !/^(?:https|unixs):/.test(url);
+}
+
+/**
+ * Filters the local URLs out of a member's advertised URLs, unless all of them are local, as in a cluster on one host.
+ */
+export function listRemoteUrls(advertised: readonly string[]): readonly string[] {
+  return advertised.every(isLocalUrl) ? advertised : advertised.filter((url) => !isLocalUrl(url));
 }

@@ -1,11 +1,9 @@
 /**
- * The record of which clusters a recovered cluster has replaced. Agents use it to fence the members of those clusters.
- * Pure.
+ * Which cluster and which log are the newer ones. A recovered cluster records the clusters that it has replaced, and
+ * agents use that record to fence their members. Pure.
  */
-
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { REPLACED_MAX, type Report, type ReportedMember } from "#wire/signed/messages.ts";
 import type { Contact } from "./contact.ts";
-import { comparePositions, type LogPosition } from "./log-position.ts";
 
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */
 export const GENERATION_REVISIONS = 1e12;
@@ -69,4 +67,42 @@ export function hasLostWrites(lineage: Lineage | undefined, { clusterId, content
 /** Returns the generation to which a revision belongs. */
 export function toGeneration(revision: number): number {
   return Math.max(1, Math.floor(revision / GENERATION_REVISIONS));
+}
+
+export interface LogPosition {
+  readonly term: number;
+  readonly index: number;
+}
+
+export const EMPTY_LOG: LogPosition = { term: 0, index: 0 };
+
+/** Positive if a log that ends at `a` is more up to date than one that ends at `b` (Raft paper §5.4.1). */
+export function comparePositions(a: LogPosition, b: LogPosition): number {
+  return a.term - b.term || a.index - b.index;
+}
+
+/**
+ * Decides whether a recovered cluster takes over the token.
+ * Returns the fields of the cluster's first report, or undefined if it already has the token or must leave it alone.
+ * Two clusters cannot keep taking the token from each other, because the winner's report has at least the loser's
+ * generation or names the loser as replaced.
+ * @param last The newest report that this machine knows, even if the service has lost it.
+ */
+export function decideTakeover(
+  clusterId: string,
+  lineage: Lineage | undefined,
+  last: Pick<Report, "clusterId" | "generation" | "replaces"> | undefined,
+): Pick<Report, "generation" | "sequence" | "size" | "replaces"> | undefined {
+  if (lineage?.clusterId !== clusterId) return undefined;
+  if (last !== undefined) {
+    if (last.clusterId === clusterId || last.replaces?.includes(clusterId)) return undefined;
+    if (last.generation >= lineage.generation && !isReplaced(lineage, last.clusterId)) return undefined;
+  }
+  const replaced = lineage.replaces.toSorted((a, b) => a.generation - b.generation);
+  return {
+    generation: Math.max(lineage.generation, (last?.generation ?? 0) + 1),
+    sequence: 1,
+    size: lineage.size,
+    replaces: replaced.slice(-REPLACED_MAX).map((each) => each.clusterId),
+  };
 }

@@ -2,15 +2,18 @@
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { MemberEvidence } from "#wire/health/member-health.ts";
-import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
+import {
+  abbreviateToken,
+  type Report,
+  type ReportedAlarm,
+  type ReportedMember,
+} from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
-import type { Lineage } from "./lineage.ts";
-import type { LogPosition } from "./log-position.ts";
+import type { Lineage, LogPosition } from "./lineage.ts";
 import type { DataFormat, ProgramVersion } from "./membership/check-version.ts";
 import type { AbortedAttempt, AttemptStep, OpenAttempt } from "./recovery/attempt.ts";
-import type { SecretStatus } from "./secret-status.ts";
 
 /** IDs are lower-case hex, and times are milliseconds since 1970 by that machine's clock. */
 export interface MachineStatus extends Contact {
@@ -278,5 +281,31 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
     serves,
     isAdvancing: isLearner || machine.isDefragmenting === true || isAdvancing,
     isCorrupt: alarms.some(({ type, member: id }) => type === "CORRUPT" && id === data?.memberId),
+  };
+}
+
+export const BOTH_JOIN_URLS =
+  "the new join URL in QUORATE_JOIN_URL and the old one in QUORATE_PREVIOUS_JOIN_URL";
+
+export interface SecretStatus {
+  /**
+   * The token, shortened by `abbreviateToken`, so that a holder of the old secret does not learn the URL of the new
+   * token's page.
+   */
+  readonly id: string;
+  /** The ID of the secret that this one was made to replace. */
+  readonly succeeds?: string | undefined;
+  /** Whether the cluster has reported a backup that is encrypted with this secret. */
+  readonly hasBackup: boolean;
+}
+
+export function describeSecret(
+  token: string,
+  report: Pick<Report, "succeeds" | "lastBackup"> | undefined,
+): SecretStatus {
+  return {
+    id: abbreviateToken(token),
+    succeeds: report?.succeeds,
+    hasBackup: report?.lastBackup !== undefined,
   };
 }

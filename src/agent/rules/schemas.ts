@@ -14,8 +14,7 @@ import type { BackupRequest, CallBackRequest, CallBackResult, InspectionQuery } 
 import type { AgentState, Greeting, HeldBackup, RememberedBackups, RememberedMember } from "./agent-state.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
-import type { Lineage, ReplacedCluster } from "./lineage.ts";
-import type { LogPosition } from "./log-position.ts";
+import type { Lineage, LogPosition, ReplacedCluster } from "./lineage.ts";
 import type {
   BackupListing,
   ClusterMembers,

@@ -1,11 +1,26 @@
-/** Decides whether a member needs a defragmentation, and whether it may have one now (docs/internals/space.md). Pure. */
-import type { Problem } from "#lib/errors.ts";
+/**
+ * Keeps room in the members' databases: when to compact, defragment and disarm the NOSPACE alarm, and whether a
+ * newcomer's quota is large enough (docs/internals/space.md). Pure.
+ */
+
+import type { AutoCompaction } from "#etcd/config/v3-config.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { getQuotaShare } from "#wire/health/check-space.ts";
+import { getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
 import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
-import { formatMemberLabel } from "./membership/decide-join.ts";
-import type { OtherMember } from "./other-member.ts";
+import { findJoiningLearner, formatMemberLabel } from "./membership/decide-join.ts";
+import type { JoinRecord } from "./membership/join-record.ts";
+
+/** Another member of the cluster, as it is right now. */
+export interface OtherMember {
+  readonly member: Member;
+  /** Whether its peer port accepts connections. */
+  readonly isRunning: boolean;
+  /** Undefined if its agent is silent. */
+  readonly status: MachineStatus | undefined;
+}
 
 /** Far from the quota, a defragmentation must halve the file and free this much. */
 const GAIN_BYTES_MIN = 100_000_000;
@@ -117,4 +132,91 @@ export function chooseSuccessor(others: readonly OtherMember[]): OtherMember | u
   return others
     .filter(({ member, status }) => !member.isLearner && isServing(status?.member))
     .toSorted((a, b) => getSize(a) - getSize(b))[0];
+}
+
+type DisarmDecision =
+  | { readonly type: "disarm" }
+  | { readonly type: "wait"; readonly reason: string }
+  /** A joining learner has filled up under its quota. etcd cannot defragment a learner, so it has to join again. */
+  | { readonly type: "remove"; readonly member: Member };
+
+/**
+ * Decides whether to disarm the NOSPACE alarm. Call it only for a leader that has room itself. It does not wait for a
+ * member that is down: if that member returns with a full database, it raises the alarm again.
+ */
+export function decideDisarm(others: readonly OtherMember[], record: JoinRecord | undefined): DisarmDecision {
+  let learner: Member | undefined;
+  for (const { member, isRunning, status } of others) {
+    if (status?.member?.dbBytes === undefined) {
+      if (!isRunning || member.isLearner) continue;
+      return { type: "wait", reason: `the size of the database of ${formatMemberLabel(member)} is unknown` };
+    }
+    if (hasQuotaRoom(status.member) || status.member.isQuotaLifted) continue;
+    if (findJoiningLearner({ members: [member], record }) === undefined)
+      return { type: "wait", reason: `the database of ${formatMemberLabel(member)} is still full` };
+    learner = member;
+  }
+  return learner === undefined ? { type: "disarm" } : { type: "remove", member: learner };
+}
+
+/**
+ * The compactable revision rises in this many steps per retention, because every compaction reads the whole database.
+ */
+const STEPS = 20;
+
+/**
+ * Knows which revisions the member's `--auto-compaction-retention` allows to be compacted.
+ * etcd compacts only once per period, so it keeps up to twice the history that was asked for. Revisions carry no time,
+ * so the agent notes them as they pass, by its monotonic clock.
+ */
+export class RevisionHistory {
+  readonly #retention: AutoCompaction | undefined;
+  /** The oldest comes first. */
+  #samples: readonly { readonly atMs: number; readonly revision: number }[] = [];
+
+  /** @param retention Undefined if the member keeps all of its history. */
+  constructor(retention: AutoCompaction | undefined) {
+    this.#retention = retention;
+  }
+
+  /**
+   * Records the member's current revision, and returns the highest revision that may be compacted, or 0.
+   * @param nowMs A time at which the member had already reached this revision.
+   */
+  advance(nowMs: number, revision: number): number {
+    const retention = this.#retention;
+    if (retention === undefined) return 0;
+    if (retention.mode === "revision") {
+      const step = Math.ceil(retention.revisions / STEPS);
+      return Math.max(0, Math.floor((revision - retention.revisions) / step) * step);
+    }
+    const newest = this.#samples.at(-1);
+    if (newest === undefined || nowMs - newest.atMs >= retention.periodMs / STEPS)
+      this.#samples = [...this.#samples, { atMs: nowMs, revision }];
+    const expired = this.#samples.findLastIndex(({ atMs }) => nowMs - atMs >= retention.periodMs);
+    if (expired < 0) return 0;
+    this.#samples = this.#samples.slice(expired);
+    return this.#samples[0]?.revision ?? 0;
+  }
+}
+
+/**
+ * Rejects a joining machine whose quota is too small, because its learner would raise the NOSPACE alarm for the whole
+ * cluster.
+ * Throws if the cluster's database does not fit this machine's quota. A machine with the same quota as the voters
+ * always passes, because a full cluster must still be able to replace members.
+ * @throws RefusedError incompatible
+ */
+export function checkQuota(quotaBytes: number, voters: readonly MemberStatus[]): void {
+  const isTooSmall = ({
+    dbBytes = 0,
+    quotaBytes: theirs = Number.POSITIVE_INFINITY,
+  }: MemberStatus): boolean => quotaBytes < theirs && dbBytes >= QUOTA_SHARES.full * quotaBytes;
+  const [smallest] = voters.toSorted((a, b) => (a.dbBytes ?? 0) - (b.dbBytes ?? 0));
+  if (smallest === undefined || !voters.every(isTooSmall)) return;
+  throw new RefusedError(
+    "incompatible",
+    `this machine's quota of ${formatHumanBytes(quotaBytes)} is too small for the cluster's database of ${formatHumanBytes(smallest.dbBytes ?? 0)}, so the cluster was not changed`,
+    { advice: `set --quota-backend-bytes to ${smallest.quotaBytes ?? -1}, as on the members` },
+  );
 }

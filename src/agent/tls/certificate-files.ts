@@ -1,18 +1,21 @@
 /** Writes the certificates that a machine issues for its member and for itself. */
-import { generateKeyPairSync, type KeyObject } from "node:crypto";
+import { generateKeyPairSync, type KeyObject, randomUUID } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EnvironmentError, getErrorMessage, isExpectedError, toError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseTemporaryName, writeFileDurably } from "#lib/files/write-file.ts";
+import { withoutZone } from "#lib/ipv6-zone.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
 import type { ValidityPeriod } from "#wire/pki/certificate.ts";
 import { parsePemCertificates } from "#wire/pki/key-pair.ts";
 import { readCertificateFile } from "#wire/pki/reloading.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { getTlsPaths } from "../member/data/tls-paths.ts";
+import { getTlsPaths } from "../member/data/data-location.ts";
 import type { MemberSettings } from "../member/settings/agent-settings.ts";
-import type { CertificateHosts } from "./certificate-hosts.ts";
+import { listLocalAddresses } from "../member/settings/find-address.ts";
 import { DerivedAuthority } from "./derived-authority.ts";
 
 export class CertificateFiles {
@@ -105,4 +108,64 @@ export class CertificateFiles {
 
 function generateKey(): KeyObject {
   return generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
+}
+
+/**
+ * Addresses beyond this number are left out, because a Kubernetes node can have one for each service, and TLS limits a
+ * certificate's size.
+ */
+const ADDRESSES_MAX = 128;
+
+export type CertificateHosts = Readonly<Record<"peer" | "server", readonly string[]>>;
+
+/**
+ * Lists the hosts for the peer and the server certificate. Both get all of the machine's addresses, because etcd
+ * compares a peer's source address with its certificate, and any address may be the source. The server certificate also
+ * gets the domains, because clients that use SRV records check either the domain, or a record's target directly below
+ * it.
+ */
+export function listCertificateHosts(
+  member: Pick<MemberSettings, "advertisePeerUrls" | "advertiseClientUrls">,
+  addresses: readonly string[],
+  domains: readonly string[],
+): CertificateHosts {
+  const urls = [...member.advertisePeerUrls, ...member.advertiseClientUrls];
+  const advertised = urls
+    .flatMap((url) => parseDialTarget(url)?.host || [])
+    .map((host) => withoutZone(host).replace(/\.$/, ""));
+  const own = [
+    ...advertised,
+    "localhost",
+    "127.0.0.1",
+    "::1",
+    ...addresses.slice(0, ADDRESSES_MAX).toSorted(),
+  ];
+  const names = domains.flatMap((domain) => [domain, `*.${domain}`]);
+  return { peer: [...new Set(own)], server: [...new Set([...own, ...names])] };
+}
+
+/**
+ * The certificates expire, because a process that is killed leaves its files behind. A whole day allows for a wrong
+ * time zone.
+ */
+const VALID_MS = 86_400_000;
+
+/** The temporary certificates with which a dry run queries the cluster. They stay out of the data directory. */
+export class DryRunFiles {
+  readonly folder: string = join(tmpdir(), `quorate-${randomUUID()}`);
+  readonly #key: TokenKey;
+
+  /** @param signal Removes the files when it aborts. */
+  constructor(key: TokenKey, signal: AbortSignal) {
+    this.#key = key;
+    signal.addEventListener("abort", () => rmSync(this.folder, { recursive: true, force: true }));
+  }
+
+  /** @throws EnvironmentError */
+  write(member: MemberSettings): Promise<void> {
+    const addresses = listLocalAddresses().map(({ address }) => address);
+    const hosts = listCertificateHosts(member, addresses, []);
+    const period = { notBefore: new Date(0), notAfter: new Date(Date.now() + VALID_MS) };
+    return new CertificateFiles(this.folder, member.derivedTls).write(this.#key, hosts, period);
+  }
 }

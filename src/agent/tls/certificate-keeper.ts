@@ -5,15 +5,13 @@ import { isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { createAbortableClock } from "../abortable-clock.ts";
+import { createAbortableClock } from "../abort.ts";
 import type { AgentSettings, AgentTokenSettings } from "../member/settings/agent-settings.ts";
-import { type DefaultsRecord, writeDefaultsRecord } from "../member/settings/defaults-record.ts";
-import type { StartContext } from "../member/settings/find-address.ts";
-import { listLocalAddresses } from "../member/settings/local-network.ts";
+import { listLocalAddresses, type StartContext } from "../member/settings/find-address.ts";
+import { type DefaultsRecord, writeDefaultsRecord } from "../member/settings/previous-run.ts";
 import { findTokenKey, readTokenKey, toPreviousSettings } from "../token/open-token.ts";
-import { tryQueryService } from "../token/try-query-service.ts";
-import { CertificateFiles } from "./certificate-files.ts";
-import { type CertificateHosts, listCertificateHosts } from "./certificate-hosts.ts";
+import { tryQueryService } from "../token/token-reader.ts";
+import { CertificateFiles, type CertificateHosts, listCertificateHosts } from "./certificate-files.ts";
 
 const ROUND_MS = 5000;
 /**

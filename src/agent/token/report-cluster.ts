@@ -1,5 +1,4 @@
 /** Reports a cluster's members to its signed token. Any number of reporters may run at once. */
-
 import {
   buildNextReport,
   isReportCurrent,
@@ -9,10 +8,9 @@ import {
 import { readIfKnown } from "#client/signed/read-if-known.ts";
 import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { SignedTokenSettings } from "#wire/signed/messages.ts";
-import { decideTakeover } from "../rules/decide-takeover.ts";
-import type { Lineage } from "../rules/lineage.ts";
-import { formatSettings } from "./format-settings.ts";
+import { decideTakeover, type Lineage } from "../rules/lineage.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import type { TokenPort } from "./token-reader.ts";
 
@@ -106,5 +104,17 @@ function explainLoss(cause: unknown, settings: SignedTokenSettings): never {
       advice: `run \`quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL ${flags}\` once`,
       cause,
     },
+  );
+}
+
+/** Writes a token's settings as the flags of `quorate new` and `quorate adopt`, such as `--label team-a`. */
+export function formatSettings({
+  label,
+  domain,
+  clientPort,
+  srvName,
+}: Omit<SignedTokenSettings, "size">): string[] {
+  return Object.entries({ label, domain, "client-port": clientPort, "srv-name": srvName }).flatMap(
+    ([name, value]) => (value === undefined ? [] : `--${name} ${quoteForShell(String(value))}`),
   );
 }

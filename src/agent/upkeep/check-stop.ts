@@ -3,9 +3,8 @@
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
-import { assessStop, type StopEvidence } from "../rules/health/assess-stop.ts";
 import { getOwnCluster } from "../rules/health/cluster-status-view.ts";
-import type { Readiness } from "../rules/health/readiness.ts";
+import { assessStop, type Readiness, type StopEvidence } from "../rules/health/readiness.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 
 /** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */

@@ -1,15 +1,27 @@
 /** Connects `runUpkeep` to a real member. */
+
 import { setMaxListeners } from "node:events";
 import type { ObservedCluster } from "#client/signed/next-report.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
+import { withConnection } from "../abort.ts";
 import type { AgentContext, Upkeep } from "../agent-context.ts";
+import type { AskAgent, ClusterLocation } from "../machine.ts";
+import { openClusterAccess } from "../member/cluster-access.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
+import { PeerProbe } from "../member/peer-probe.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
+import { EtcdCluster } from "../membership/etcd-cluster.ts";
+import { withClusterErrors } from "../membership/member-link.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
-import { checkHealing } from "./check-healing.ts";
-import { openMaintenance } from "./open-maintenance.ts";
+import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-access-failure.ts";
 import { runUpkeep, type UpkeepPorts } from "./run-upkeep.ts";
+import type { Maintenance } from "./space-keeper.ts";
 
 type KeepBackingUp = (
   settings: AgentSettings,
@@ -63,4 +75,87 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
     last = view.catch(() => undefined);
     return view;
   };
+}
+
+/**
+ * Performs a newcomer's first steps on a machine that is already a member, to reveal wrong settings long before a
+ * member dies.
+ * Checks that a new machine with these settings could replace a member. It changes nothing.
+ * @throws the EnvironmentError or RefusedError that would stop a newcomer.
+ */
+export async function checkHealing(
+  { member, credentials }: AgentSettings,
+  askAgent: AskAgent,
+  location: ClusterLocation,
+  signal: AbortSignal,
+): Promise<void> {
+  const { advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = member;
+  if (hidesClientUrls({ peerUrls, clientUrls }))
+    throw new EnvironmentError(
+      "wrong_address",
+      `other machines cannot reach the client URL ${clientUrls.join(",")}`,
+      {
+        advice: ADVERTISE_ADVICE,
+      },
+    );
+  const access = openClusterAccess(member, credentials);
+  const cluster = new EtcdCluster(location, access, new PeerProbe(access, signal, askAgent));
+  await withConnection(cluster, signal, async () => {
+    const { traffic } = await cluster.survey();
+    await cluster.checkRole();
+    if (![...traffic.values()].some(({ isLeader }) => isLeader))
+      throw new EnvironmentError(
+        "unavailable",
+        "the leader's peer traffic is unknown, so no member can be found dead",
+        {
+          advice: "run every member under `quorate join`, and open the agent's port between the machines",
+        },
+      );
+  });
+}
+
+const CALL_TIMEOUT_MS = 10_000;
+/** For the calls that go through the whole database. */
+const REWRITE_TIMEOUT_MS = 3_600_000;
+
+/** Implements Maintenance with a new connection to this machine's member for each call, because calls are rare. */
+export function openMaintenance(
+  settings: AgentSettings,
+  identity: MemberIdentity,
+  signal: AbortSignal,
+): Maintenance {
+  const connect = createOwnConnector(settings, identity, signal);
+  const call = async <Q, R>(method: ClientMethod<Q, R>, request: Q, timeoutMs: number): Promise<void> => {
+    const member = await connect();
+    await withConnection(member, signal, () => member.call(method, request, performance.now() + timeoutMs));
+  };
+  return {
+    compact: (revision) =>
+      withClusterErrors(
+        `cannot compact revision ${revision}`,
+        call(rpc.KV.Compact, { revision, physical: true }, REWRITE_TIMEOUT_MS).catch(ignoreCompacted),
+      ),
+    defragment: () =>
+      withClusterErrors(
+        "cannot defragment the member",
+        call(rpc.Maintenance.Defragment, {}, REWRITE_TIMEOUT_MS),
+      ),
+    moveLeader: (targetId) =>
+      withClusterErrors(
+        `cannot make ${formatId(targetId)} the leader`,
+        call(rpc.Maintenance.MoveLeader, { targetId }, CALL_TIMEOUT_MS),
+      ),
+    disarm(memberId) {
+      const request = { action: rpc.AlarmAction.deactivate, memberId, alarm: rpc.AlarmType.nospace };
+      return withClusterErrors(
+        "cannot disarm the alarm",
+        call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS),
+      );
+    },
+  };
+}
+
+/** Ignores an already compacted revision, because etcd's own compactor or an application may have got there first. */
+function ignoreCompacted(error: unknown): void {
+  if (!(error instanceof EtcdError && error.is("compacted"))) throw error;
 }

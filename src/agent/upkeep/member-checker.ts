@@ -3,8 +3,8 @@ import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { AgentContext } from "../agent-context.ts";
-import type { Clock } from "../machine.ts";
-import type { AskAgent, MemberNetwork } from "../network.ts";
+import type { AskAgent, Clock, MemberNetwork } from "../machine.ts";
+import { skipSilentAgents } from "../rules/agent-api.ts";
 import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
 import { toPublicError } from "../rules/choose-announcement.ts";
 import type { MemberCheck } from "../rules/health/health-watch.ts";
@@ -15,7 +15,6 @@ import {
   type MachineStatus,
   toMemberEvidence,
 } from "../rules/machine-status.ts";
-import { skipSilentAgents } from "../rules/skip-silent-agents.ts";
 
 /** A member that was healthy gets a second chance after this pause, so that one lost packet does not change DNS. */
 const RECHECK_MS = 1000;

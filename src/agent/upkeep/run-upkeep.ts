@@ -4,7 +4,9 @@
  */
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
 import {
+  EnvironmentError,
   formatProblem,
   getErrorMessage,
   isExpectedError,
@@ -17,22 +19,18 @@ import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { abbreviateToken } from "#wire/signed/messages.ts";
+import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
-import type { Clock } from "../machine.ts";
-import { createLearnerProbe } from "../membership/probe-learner.ts";
+import type { Clock, ClusterLocation } from "../machine.ts";
+import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
-import type { ClusterLocation } from "../network.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import { hasMoved, isMovedLearner } from "../rules/membership/decide-restart.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
-import { withConnection } from "../with-connection.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
-import type { Maintenance } from "./maintenance.ts";
 import { MemberChecker } from "./member-checker.ts";
-import { removeStalledLearners } from "./remove-stalled-learners.ts";
-import { SpaceKeeper } from "./space-keeper.ts";
-import { watchHealing } from "./watch-healing.ts";
+import { type Maintenance, SpaceKeeper } from "./space-keeper.ts";
 
 /** A member normally starts within this time, during which it is polled quickly and nothing is logged. */
 const START = { quietMs: 10_000, pollMs: 200 };
@@ -310,4 +308,81 @@ class UpkeepRun {
     const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
     return keepReporting(reporter, sleep, logger, onFault);
   }
+}
+
+const HEALING_RETRY_MS = { quick: 5000, slow: 60_000 };
+/** A failure that a busy or starting cluster can also cause counts after this many attempts in a row. */
+const ATTEMPTS_MIN = 6;
+
+/**
+ * Repeats the check that a member could be replaced until it passes, and reports lasting failures to `onFault`.
+ * @throws the errors of `sleep`, and unexpected errors of `check`.
+ */
+async function watchHealing(
+  check: () => Promise<void>,
+  sleep: (ms: number) => Promise<void>,
+  logger: Logger,
+  onFault: FaultListener,
+): Promise<void> {
+  let logged: ErrorCode | undefined;
+  for (let attempts = 1; ; attempts++) {
+    try {
+      await check();
+      if (logged !== undefined) logger.info("a new machine with these settings can now replace a member");
+      return onFault(undefined);
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      const { code, problem, advice } = error;
+      // A lost quorum says nothing about the settings, so it does not count as an attempt.
+      if (code === "no_leader") attempts = 0;
+      else if (code !== "unavailable" || attempts >= ATTEMPTS_MIN) {
+        onFault({ code, problem, advice });
+        if (code !== logged)
+          logger.warn("a new machine with these settings could not replace a member", {
+            reason: error.message,
+          });
+        logged = code;
+      }
+    }
+    await sleep(logged === undefined ? HEALING_RETRY_MS.quick : HEALING_RETRY_MS.slow);
+  }
+}
+
+const LEARNER_POLL_MS = 5000;
+
+/**
+ * Lets the leader's agent remove a learner that makes no progress, even if no other machine is waiting to join.
+ * Runs until the signal aborts. It only polls its own member until that member is the leader and lists a learner.
+ * @throws RefusedError, or the signal's reason.
+ */
+async function removeStalledLearners(
+  context: AgentContext,
+  { clusterId, memberId }: MemberIdentity,
+  signal: AbortSignal,
+): Promise<never> {
+  const { machine, askAgent } = context;
+  const clock = machine.clock(signal);
+  const probe = createLearnerProbe(context, formatId(clusterId), signal);
+  /** Waits for the next poll. Returns all members' peer URLs if this member leads and there is a learner to watch. */
+  const awaitTurn = async (): Promise<readonly string[] | undefined> => {
+    await clock.sleep(LEARNER_POLL_MS);
+    const status = await askAgent({ id: memberId, peerUrls: machine.contact.peerUrls });
+    const { role, cluster } = status?.member ?? {};
+    const hasLearner = role === "leader" && cluster?.members.some(({ isLearner }) => isLearner) === true;
+    return hasLearner ? cluster?.members.flatMap(({ peerUrls }) => peerUrls) : undefined;
+  };
+  for (;;) {
+    const peerUrls = await awaitTurn();
+    if (peerUrls === undefined) continue;
+    const cluster = machine.openMembers(askAgent, signal).openCluster({ id: clusterId, peerUrls });
+    const replacement = new Replacement(cluster, clock, machine.logger, probe);
+    await withConnection(cluster, signal, async () => {
+      do await replacement.removeStalledLearner(machine.policy.replaceAfterMs).catch(ignoreUnavailable);
+      while ((await awaitTurn()) !== undefined);
+    });
+  }
+}
+
+function ignoreUnavailable(error: unknown): void {
+  if (!(error instanceof EnvironmentError)) throw error;
 }

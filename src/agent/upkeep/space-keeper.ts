@@ -1,5 +1,5 @@
 /**
- * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space decides.
+ * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space.ts decides.
  * It also gives a newcomer its quota back. docs/internals/space.md explains the design. The simulator runs this class as it is.
  */
 import type { ObservedCluster } from "#client/signed/next-report.ts";
@@ -8,11 +8,10 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { adviseNearQuota, formatQuotaShare, getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
 import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
+import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
-import type { Clock } from "../machine.ts";
+import type { Clock, OpenCluster } from "../machine.ts";
 import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/replacement.ts";
-import type { OpenCluster } from "../network.ts";
-import { decideDisarm } from "../rules/decide-disarm.ts";
 import {
   hasLeader,
   isLearnerMachine,
@@ -22,19 +21,33 @@ import {
 import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
 import type { TimedSurvey } from "../rules/membership/liveness.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
-import type { OtherMember } from "../rules/other-member.ts";
-import { RevisionHistory } from "../rules/revision-history.ts";
 import {
   checkRoomForCopy,
   chooseSuccessor,
+  decideDisarm,
   findReasonToWait,
   mustWaitForBackup,
   needsDefragmentation,
+  type OtherMember,
   type PastDefragmentation,
+  RevisionHistory,
 } from "../rules/space.ts";
 import { createWaitLog, type WaitLog } from "../rules/wait-log.ts";
-import { withConnection } from "../with-connection.ts";
-import type { Maintenance } from "./maintenance.ts";
+
+/**
+ * The calls with which the agent makes room in its own member's database.
+ * Every method throws EnvironmentError if a retry may help, and RefusedError if the credentials lack the root role.
+ */
+export interface Maintenance {
+  /** Resolves once the old revisions are gone from this member's database, even if they had already been compacted. */
+  compact(revision: number): Promise<void>;
+  /** If the call fails, the member may still be defragmenting. */
+  defragment(): Promise<void>;
+  /** Transfers the leadership. It only works on the leader. */
+  moveLeader(targetId: bigint): Promise<void>;
+  /** Disarms the NOSPACE alarm that the given member has raised, even if that member has been removed since. */
+  disarm(memberId: bigint): Promise<void>;
+}
 
 /** The pause between two rounds: normally, while the NOSPACE alarm is raised or the member has no leader, and after a fault. */
 const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };

@@ -3,7 +3,7 @@
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { collectBackups } from "#agent/rules/backups/collect-backups.ts";
+import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";

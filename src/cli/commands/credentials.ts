@@ -1,7 +1,6 @@
 /** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
 
-import { listClientUrls } from "#agent/api/list-client-urls.ts";
-import { type LocatedCluster, locateCluster } from "#agent/api/locate-cluster.ts";
+import { type LocatedCluster, listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
 import { isSecure } from "#agent/member/cluster-access.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";

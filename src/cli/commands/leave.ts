@@ -2,8 +2,7 @@
 
 import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/api/locate-cluster.ts";
 import { readStateFile } from "#agent/member/data/state-file.ts";
-import { confirmSize } from "#agent/membership/confirm-size.ts";
-import { removeMembers } from "#agent/membership/remove-members.ts";
+import { confirmSize, removeMembers } from "#agent/membership/remove-members.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
 import { formatMemberLabel } from "#agent/rules/membership/decide-join.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";

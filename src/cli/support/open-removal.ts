@@ -1,8 +1,8 @@
 /** Prepares `quorate leave` or a shrink for a cluster whose members are known. */
 
-import { listClientUrls } from "#agent/api/list-client-urls.ts";
 import type { LocalAgent } from "#agent/api/local-agent.ts";
-import { explainCertificates, openMemberAccess } from "#agent/api/member-access.ts";
+import { listClientUrls } from "#agent/api/locate-cluster.ts";
+import { explainCertificates, openMemberAccess } from "#agent/api/operator-access.ts";
 import { isSecure, type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import type { Removal } from "#agent/membership/remove-members.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";

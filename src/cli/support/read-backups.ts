@@ -2,9 +2,8 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { BackupFormat } from "#agent/backup/backup-format.ts";
-import { type Backup, BackupStore } from "#agent/backup/backup-store.ts";
-import { openDestination } from "#agent/backup/open-destination.ts";
-import { assertNotFromCopy, findOriginal } from "#agent/rules/backups/find-original.ts";
+import { type Backup, BackupStore, openDestination } from "#agent/backup/backup-store.ts";
+import { assertNotFromCopy, findOriginal } from "#agent/rules/backups/backup-info.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseTemporaryName } from "#lib/files/write-file.ts";

@@ -1,7 +1,7 @@
 /** The parts that `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { createAbortableClock } from "#agent/abortable-clock.ts";
+import { createAbortableClock } from "#agent/abort.ts";
 import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";

@@ -2,8 +2,8 @@
  * Queries a cluster's machines, for the commands that must find all of them even while the secret is being replaced.
  */
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
+import { describeSecret, type SecretStatus } from "#agent/rules/machine-status.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
-import { describeSecret, type SecretStatus } from "#agent/rules/secret-status.ts";
 import type { Agents } from "./open-agents.ts";
 
 type AllHints = MachineHints & { readonly secrets: readonly SecretStatus[] };

@@ -1,5 +1,5 @@
 /** Examines a cluster from its join URL. The service, the clients and the peers each have their own certificates. */
-import { openMemberAccess } from "#agent/api/member-access.ts";
+import { openMemberAccess } from "#agent/api/operator-access.ts";
 import { addVerdict, assessAgents } from "./assess/verdict.ts";
 import { queryAgents } from "./collect/agents.ts";
 import { queryToken } from "./collect/token.ts";

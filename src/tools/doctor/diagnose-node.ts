@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { getSocketPath } from "#agent/api/local-socket.ts";
+import { getSocketPath } from "#agent/api/port-record.ts";
 import { describeData } from "#agent/member/data/read-data.ts";
 import { extractToken } from "#client/http/token-url.ts";
 import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { getAgentLockPath } from "#agent/member/data/agent-folder.ts";
+import { getAgentLockPath } from "#agent/member/data/data-location.ts";
 import type { ListenAddress } from "#wire/server/listen.ts";
 
 export interface Process {

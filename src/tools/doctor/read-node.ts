@@ -1,8 +1,7 @@
 /** Reads a member's settings with the node's own parser, and turns the parser's errors and warnings into findings. */
 
 import type { MemberSettings } from "#agent/member/settings/agent-settings.ts";
-import { applyDefaults } from "#agent/member/settings/apply-defaults.ts";
-import { wantsDefaults } from "#agent/member/settings/default-settings.ts";
+import { applyDefaults, wantsDefaults } from "#agent/member/settings/default-settings.ts";
 import { EtcdCommand, WRAPPED_FLAGS } from "#agent/member/settings/etcd-command.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { USE_JOIN } from "#etcd/config/agent-only.ts";

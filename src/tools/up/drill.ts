@@ -5,10 +5,10 @@
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { runBackupJob } from "#agent/backup/jobs/run-backup-job.ts";
-import type { BackupStoreAccess } from "#agent/backup/open-store.ts";
+import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
+import { runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
-import { assertNotFromCopy } from "#agent/rules/backups/find-original.ts";
+import { assertNotFromCopy } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { findBackup } from "#agent/rules/recovery/choose-source.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";

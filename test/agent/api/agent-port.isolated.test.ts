@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { AgentClient } from "#agent/api/agent-client.ts";
-import { getSocketPath } from "#agent/api/local-socket.ts";
+import { getSocketPath } from "#agent/api/port-record.ts";
 import { openOperatorTls, type PeerFiles } from "#agent/api/port-tls.ts";
 import { SIGNATURE_HEADER, Signer } from "#agent/api/signer.ts";
 import { type AgentApi, NoAnswerError } from "#agent/rules/agent-api.ts";

@@ -4,7 +4,7 @@ import { createServer as createHttpServer, type RequestListener } from "node:htt
 import { createServer as createHttpsServer } from "node:https";
 import { createServer, type Server } from "node:net";
 import { expect, it } from "vitest";
-import { probePeer } from "#agent/api/probe-peer.ts";
+import { probePeer } from "#agent/api/agent-client.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";

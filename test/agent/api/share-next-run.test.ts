@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { shareNextRun } from "#agent/api/share-next-run.ts";
+import { shareNextRun } from "#agent/api/status-port.ts";
 
 test("callers that arrive during a run share the next one, which begins after it", async () => {
   const slow = Promise.withResolvers<number>();

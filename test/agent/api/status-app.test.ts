@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { createStatusApp, type StatusSource } from "#agent/api/status-app.ts";
+import { createStatusApp, type StatusSource } from "#agent/api/status-port.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
-import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
+import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openDestination } from "#agent/backup/open-destination.ts";
+import { openDestination } from "#agent/backup/backup-store.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { checkDestination } from "./destination-contract.ts";
 

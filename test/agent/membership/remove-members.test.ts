@@ -1,6 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
-import { type Removal, removeMembers } from "#agent/membership/remove-members.ts";
+import { LeaderCluster, type Removal, removeMembers } from "#agent/membership/remove-members.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { report } from "#test/discovery/support/signed-messages.ts";
 

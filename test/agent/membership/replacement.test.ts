@@ -11,7 +11,7 @@ function createCluster() {
   const state = {
     nowMs: 0,
     connection: 1,
-    term: 2n,
+    term: 2,
     heardBytes: 1,
     removedAtMs: 0,
     onLock: (): unknown => undefined,

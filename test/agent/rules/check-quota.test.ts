@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkQuota } from "#agent/rules/check-quota.ts";
+import { checkQuota } from "#agent/rules/space.ts";
 import { makeSized } from "./other-members.ts";
 
 test("a newcomer with a lower quota that the database would fill is told the members' quota", () => {

@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
-import type { AgentState } from "#agent/rules/agent-state.ts";
-import { toDataStatus } from "#agent/rules/data-status.ts";
+import { type AgentState, toDataStatus } from "#agent/rules/agent-state.ts";
 import type { DataStatus } from "#agent/rules/machine-status.ts";
 import { DAMAGED, makeData, makeLineage, makeMembers, makeReplaced, makeState } from "./builders.ts";
 

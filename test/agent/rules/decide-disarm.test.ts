@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decideDisarm } from "#agent/rules/decide-disarm.ts";
+import { decideDisarm } from "#agent/rules/space.ts";
 import { makeContact } from "./builders.ts";
 import { asLearner, DOWN, makeOther, makeSized, WITHOUT_AGENT } from "./other-members.ts";
 

@@ -1,6 +1,6 @@
 /** The samples are from etcd 3.4.23 and 3.5.30 and from the node, with shorter times and stack traces. */
 import { expect, test } from "vitest";
-import { ExitErrorFinder } from "#agent/rules/exit-error.ts";
+import { ExitErrorFinder } from "#agent/rules/member-failures.ts";
 
 const toJson = (level: string, msg: string, more = {}): string => JSON.stringify({ level, msg, ...more });
 const WARNING = toJson("warn", "simple token is not cryptographically signed");

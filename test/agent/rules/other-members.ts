@@ -1,6 +1,6 @@
 /** Builds the members of a cluster whose quota is 1,000 MB. */
 import type { MachineStatus, MemberStatus } from "#agent/rules/machine-status.ts";
-import type { OtherMember } from "#agent/rules/other-member.ts";
+import type { OtherMember } from "#agent/rules/space.ts";
 import { makeMachine, makeMember } from "./builders.ts";
 
 export function makeSized(fileMb: number, inUseMb = fileMb, more: Partial<MemberStatus> = {}): MemberStatus {

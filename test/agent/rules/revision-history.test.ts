@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { RevisionHistory } from "#agent/rules/revision-history.ts";
+import { RevisionHistory } from "#agent/rules/space.ts";
 
 test("nothing may be compacted without a retention", () => {
   const history = new RevisionHistory(undefined);

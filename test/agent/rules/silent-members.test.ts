@@ -1,7 +1,11 @@
 import { expect, it } from "vitest";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
-import type { AnsweringMachine, PeerProbeResult } from "#agent/rules/machine-survey.ts";
-import { describeSilence, findSilentMembers } from "#agent/rules/silent-members.ts";
+import {
+  type AnsweringMachine,
+  describeSilence,
+  findSilentMembers,
+  type PeerProbeResult,
+} from "#agent/rules/machine-survey.ts";
 import {
   EXPIRED,
   makeContact,

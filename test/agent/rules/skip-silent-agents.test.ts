@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { skipSilentAgents } from "#agent/rules/skip-silent-agents.ts";
+import { skipSilentAgents } from "#agent/rules/agent-api.ts";
 
 test("an agent that was silent is not waited for, until one of its late answers arrives", async () => {
   let answer: Promise<string | undefined> = Promise.resolve(undefined);

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { createSuccessor } from "#agent/token/create-successor.ts";
-import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
+import { createSuccessor, deletePredecessor } from "#agent/token/adopt-cluster.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { RefusedError } from "#lib/errors.ts";

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { raceWithAbort } from "#agent/abort.ts";
 import type { AgentContext } from "#agent/agent-context.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
-import { raceWithAbort } from "#agent/race-with-abort.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";

@@ -5,7 +5,7 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openDestination } from "#agent/backup/open-destination.ts";
+import { openDestination } from "#agent/backup/backup-store.ts";
 import { checkDestination } from "#test/agent/backup/destination-contract.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";

@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createAbortableClock } from "#agent/abortable-clock.ts";
+import { createAbortableClock } from "#agent/abort.ts";
 import type { AgentContext } from "#agent/agent-context.ts";
 import { keepBackingUp } from "#agent/backup/keep-backing-up.ts";
 import { MachineBackups } from "#agent/backup/machine-backups.ts";

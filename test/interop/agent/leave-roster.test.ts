@@ -1,7 +1,7 @@
 /** How `quorate leave` checks the health of a learner, which rejects the check that is used for voters. */
 import { expect, test } from "vitest";
 import { openOperatorAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
-import { LeaderCluster } from "#agent/membership/leader-cluster.ts";
+import { LeaderCluster } from "#agent/membership/remove-members.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
 import { ETCDS, quorateNode } from "#test/support/lab/binaries.ts";

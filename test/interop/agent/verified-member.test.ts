@@ -1,10 +1,10 @@
 /** A joining machine finds impostors at the addresses in a signed report. */
 import { expect, test } from "vitest";
+import type { ClusterLocation } from "#agent/machine.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
-import type { ClusterLocation } from "#agent/network.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -14,8 +14,7 @@ import {
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { findLocalAgent } from "#agent/api/local-agent.ts";
-import { openMemberAccess } from "#agent/api/member-access.ts";
-import { openAgentAccess } from "#agent/api/operator-access.ts";
+import { openAgentAccess, openMemberAccess } from "#agent/api/operator-access.ts";
 import { writePortRecord } from "#agent/api/port-record.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";

@@ -3,11 +3,10 @@
  * dials it.
  */
 
-import type { ClusterLocation, OpenCluster } from "#agent/network.ts";
+import type { ClusterLocation, OpenCluster } from "#agent/machine.ts";
 import type { AgentApi } from "#agent/rules/agent-api.ts";
 import type { Greeting } from "#agent/rules/agent-state.ts";
-import type { Lineage } from "#agent/rules/lineage.ts";
-import { EMPTY_LOG } from "#agent/rules/log-position.ts";
+import { EMPTY_LOG, type Lineage } from "#agent/rules/lineage.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "#agent/rules/machine-status.ts";
 import type { Attempt, OpenAttempt } from "#agent/rules/recovery/attempt.ts";
 import { RefusedError } from "#lib/errors.ts";

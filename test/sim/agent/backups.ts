@@ -1,9 +1,9 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule and retention that keep them. */
 
 import type { AgentContext } from "#agent/agent-context.ts";
-import { BackupError } from "#agent/rules/backups/backup-error.ts";
 import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import { type BackupPort, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
+import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import { selectExpired } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";

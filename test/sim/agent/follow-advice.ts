@@ -1,5 +1,5 @@
 /** Models an operator who does nothing but follow the advice in the command's output and in the machines' logs. */
-import type { SilentMember } from "#agent/rules/silent-members.ts";
+import type { SilentMember } from "#agent/rules/machine-survey.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import { listVoters } from "./etcd/log.ts";
 import type { Host } from "./host.ts";

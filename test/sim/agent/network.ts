@@ -1,6 +1,6 @@
 /** The routes between machines, and the calls at agents' ports. */
 
-import type { AgentNetwork, MemberNetwork } from "#agent/network.ts";
+import type { AgentNetwork, MemberNetwork } from "#agent/machine.ts";
 import { type AgentApi, type BackupRequest, NoAnswerError } from "#agent/rules/agent-api.ts";
 import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
 import { isExpectedError } from "#lib/errors.ts";

@@ -2,19 +2,18 @@
 
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
-import { confirmSize } from "#agent/membership/confirm-size.ts";
+import type { AgentNetwork } from "#agent/machine.ts";
 import { Departure } from "#agent/membership/departure.ts";
-import type { AgentNetwork } from "#agent/network.ts";
+import { confirmSize } from "#agent/membership/remove-members.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
-import type { CollectedBackups } from "#agent/rules/backups/collect-backups.ts";
+import type { CollectedBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
+import type { MachineSurvey, SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "#agent/rules/recovery/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
-import type { SilentMember } from "#agent/rules/silent-members.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";

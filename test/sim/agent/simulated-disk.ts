@@ -1,6 +1,6 @@
 /** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
 
-import type { BuildOptions, Disk } from "#agent/disk.ts";
+import type { BuildOptions, Disk } from "#agent/machine.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import { compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";

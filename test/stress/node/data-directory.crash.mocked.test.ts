@@ -5,7 +5,7 @@
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { type BuildInput, buildCluster } from "#agent/backup/jobs/build-cluster.ts";
+import { type BuildInput, buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";

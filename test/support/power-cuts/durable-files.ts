@@ -7,12 +7,17 @@ import { join } from "node:path";
 import { describe, expect, type TestContext, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
-import { DirectoryDestination } from "#agent/backup/directory-destination.ts";
-import { buildCluster } from "#agent/backup/jobs/build-cluster.ts";
-import { type DataLocation, listAside, locateAside, locateStaged } from "#agent/member/data/data-location.ts";
+import { DirectoryDestination } from "#agent/backup/destination.ts";
+import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
+import {
+  type DataLocation,
+  getTlsPaths,
+  listAside,
+  locateAside,
+  locateStaged,
+} from "#agent/member/data/data-location.ts";
 import { readData } from "#agent/member/data/read-data.ts";
-import { getTlsPaths } from "#agent/member/data/tls-paths.ts";
-import { readDefaultsRecord, writeDefaultsRecord } from "#agent/member/settings/defaults-record.ts";
+import { readDefaultsRecord, writeDefaultsRecord } from "#agent/member/settings/previous-run.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";

@@ -4,7 +4,7 @@ import type { RequestListener } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { openDestination } from "#agent/backup/open-destination.ts";
+import { openDestination } from "#agent/backup/backup-store.ts";
 import { flood, serve, stubAwsVariables, trickle } from "#test/agent/backup/s3/fake-aws.ts";
 import { withAgent, withAgentAndNode } from "#test/interop/agent/under-join.ts";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";

@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isRunning, listDescendants, signalProcess } from "#agent/member/process/process-identity.ts";
+import { isRunning, listDescendants, signalProcess } from "#agent/member/process/orphan.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";

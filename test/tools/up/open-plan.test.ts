@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { getSocketPath } from "#agent/api/local-socket.ts";
+import { getSocketPath } from "#agent/api/port-record.ts";
 import { getFreePorts } from "#test/support/ports.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
 import { openPlan, type PlanOptions } from "#tools/up/open-plan.ts";

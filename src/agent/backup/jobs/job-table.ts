@@ -5,11 +5,11 @@
 
 export const JOBS = {
   inspectData: () => import("#agent/member/data/inspect-data.ts"),
-  buildCluster: () => import("./build-cluster.ts"),
-  listBackups: () => import("./read-backups.ts"),
-  fetchBackup: () => import("./read-backups.ts"),
+  buildCluster: () => import("./replay-jobs.ts"),
+  listBackups: () => import("./backup-jobs.ts"),
+  fetchBackup: () => import("./backup-jobs.ts"),
   backUpRunning: () => import("./backup-jobs.ts"),
-  pruneBackups: () => import("./prune-backups.ts"),
+  pruneBackups: () => import("./backup-jobs.ts"),
   backUpStopped: () => import("./replay-jobs.ts"),
 };
 

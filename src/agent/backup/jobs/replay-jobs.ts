@@ -1,12 +1,20 @@
-/** The job that backs up a stopped member before a restore, with every entry of its log. */
+/** The jobs that replay a stopped member's log: to back it up before a restore, and to build a new cluster from it. */
 import { createHash } from "node:crypto";
+import type { BuildOptions } from "#agent/machine.ts";
 import type { DataLocation } from "#agent/member/data/data-location.ts";
+import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { replayLog } from "#agent/member/data/replay-log.ts";
+import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/membership/join-record.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { restoreMember } from "#etcd/data-dir/restore-member.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { type BackupStoreAccess, openStore } from "../open-store.ts";
+import { type BackupStoreAccess, openStore } from "../backup-store.ts";
 
 export interface StoppedBackupInput extends BackupStoreAccess {
   readonly data: DataLocation;
@@ -39,4 +47,67 @@ async function* readAsSnapshot(path: string): AsyncGenerator<Uint8Array> {
     yield chunk;
   }
   yield hash.digest();
+}
+
+export interface BuildInput extends Omit<BuildOptions, "source"> {
+  /** A stopped member's data, or the path of a fetched backup. */
+  readonly source: DataLocation | string;
+  readonly target: DataLocation;
+  readonly workFolder: string;
+}
+
+/**
+ * Stages a new cluster's data, from a member's data or from a backup. It replays the log before it raises the revision,
+ * because transactions in the log compare revisions.
+ * @returns the IDs of the members that had left.
+ */
+export function buildCluster(input: BuildInput): Promise<readonly string[]> {
+  const { source, target, workFolder } = input;
+  const stage = (path: string): Promise<readonly string[]> => stageCluster(path, target, input);
+  return typeof source === "string" ? stage(source) : replayLog(source, workFolder, stage);
+}
+
+/**
+ * These keys describe a membership change of the old cluster. If they were kept, the new cluster's machines would wait
+ * for it to finish.
+ */
+const OBSOLETE_KEYS = [JOIN_LOCK_KEY, JOIN_RECORD_KEY].map((key) => utf8Encode(key));
+
+/**
+ * Writes the data directory of a recovered cluster's first member, from a database.
+ * @param path A bbolt file.
+ * @param target Must be empty. It is durable afterwards.
+ * @returns the IDs of the members that had left.
+ * @throws EnvironmentError, RefusedError, or a system error.
+ */
+async function stageCluster(
+  path: string,
+  target: DataLocation,
+  { cluster, revision }: Omit<BuildOptions, "source">,
+): Promise<readonly string[]> {
+  const source = scanDatabase(path);
+  if (revision <= source.revision)
+    throw new RefusedError(
+      "not_recovered",
+      `the new cluster would start at revision ${revision}, but its data already has revision ${source.revision}`,
+      { advice: "run the command again, because each attempt starts at a higher revision" },
+    );
+  const { wal } = getDataPaths(target);
+  await restoreMember({
+    path,
+    founded: cluster,
+    name: cluster.members[0]?.name ?? "",
+    dataDir: target.dataDir,
+    walDir: wal,
+    bumpTo: () => revision,
+    clearsAlarms: true,
+    clearsVersions: true,
+    omitsRevision: isObsolete,
+  });
+  return source.leftIds;
+}
+
+function isObsolete(stored: Uint8Array): boolean {
+  const { key } = decodeKeyValue(stored);
+  return OBSOLETE_KEYS.some((each) => compareBytes(each, key) === 0);
 }

@@ -1,8 +1,11 @@
 /** Runs heavy or untrusted work in a child process, so that it can neither block the agent nor take it down. */
 import { type ChildProcess, fork } from "node:child_process";
-import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { withConnection } from "#agent/abort.ts";
+import { BackupError } from "#agent/rules/backups/backup-status.ts";
+import { EnvironmentError, getErrorMessage, hasCode, toProblem } from "#lib/errors.ts";
 import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#lib/start-thread.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import type { BackupStoreAccess } from "../backup-store.ts";
 import {
   decodeFailure,
   JOB_PROTOCOL,
@@ -91,4 +94,49 @@ function startProcess(name: string, memoryMib: number): ChildProcess {
 function createProcessError(name: string, what: string): EnvironmentError {
   const advice = isUpgraded() ? RESTART_ADVICE : undefined;
   return new EnvironmentError("job_failed", `the agent's process for ${name} ${what}`, { advice });
+}
+
+const ADVICE = "check that the location works, and that this machine can reach it";
+/** The words after "cannot" in each job's error messages. */
+const ACTIONS = {
+  listBackups: "list the backups",
+  fetchBackup: "fetch a backup",
+  backUpRunning: "store a backup",
+  backUpStopped: "store a backup",
+  pruneBackups: "remove an old backup",
+};
+/**
+ * A listing is the only job with a time limit. An honest one has a few pages, whereas a hostile bucket could hold up a
+ * recovery for hours by sending one page after another.
+ */
+const LISTING_MS_MAX = 600_000;
+
+/**
+ * Runs a job that talks to a backup location, which may never respond, or may never finish its response.
+ * @throws BackupError if the job dies or stalls, and otherwise the job's own errors.
+ */
+export async function runBackupJob<Name extends keyof typeof ACTIONS>(
+  name: Name,
+  input: Parameters<Jobs[Name]>[0] & BackupStoreAccess,
+  signal: AbortSignal,
+  options?: JobOptions,
+): Promise<Awaited<ReturnType<Jobs[Name]>>> {
+  signal.throwIfAborted();
+  const { location } = input;
+  // `AbortSignal.any` would leave a reference on the member's signal for every job.
+  const job = new AbortController();
+  const reason = `${location}: it takes more than ${LISTING_MS_MAX / 1000} s`;
+  const giveUp = (): void => job.abort(new BackupError(ACTIONS[name], reason, { advice: ADVICE }));
+  const timer = name === "listBackups" ? setTimeout(giveUp, LISTING_MS_MAX) : undefined;
+  try {
+    return await withConnection({ close: () => job.abort(signal.reason) }, signal, () =>
+      runJob(name, input, job.signal, options),
+    );
+  } catch (cause) {
+    if (!hasCode(cause, "job_failed")) throw cause;
+    const { problem, advice = ADVICE } = toProblem(cause);
+    throw new BackupError(ACTIONS[name], `${location}: ${problem}`, { advice, cause });
+  } finally {
+    clearTimeout(timer);
+  }
 }

@@ -2,6 +2,9 @@
  * Sends the S3 library's requests, to a bucket and to STS or SSO, with our rules for trust and proxies. The library's own
  * handler reads every response without a limit.
  */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { subscribe } from "node:diagnostics_channel";
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import type { SecureContext } from "node:tls";
@@ -9,6 +12,7 @@ import { buildQueryString, type HttpRequest, HttpResponse } from "@smithy/core/p
 import { readBody } from "#lib/bytes/read-body.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
+import { http } from "#lib/node-http.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import { chooseProxy, describeRoute } from "#wire/client/choose-proxy.ts";
 import { toDialTarget } from "#wire/client/dial-target.ts";
@@ -16,7 +20,6 @@ import { explainNetworkFailure } from "#wire/client/http-client.ts";
 import { finishRequest, waitForResponse } from "#wire/client/http-request.ts";
 import { routeRequest } from "#wire/client/route-request.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
-import { withoutGuard } from "./guard-metadata-requests.ts";
 
 /** The library passes the options of `send` on to the handler. */
 export interface AwsCallOptions {
@@ -186,4 +189,54 @@ async function* limitDownload(
 /** Creates an error whose cause has the code ETIMEDOUT, which makes the library retry. */
 function createTimeoutError(message: string): Error {
   return new Error(message, { cause: Object.assign(new Error(message), { code: "ETIMEDOUT" }) });
+}
+
+/** A longer response fails. Credentials take about 2 KiB. */
+const METADATA_BYTES_MAX = 64 * 1024;
+/** The library's own timeout of one second does not stop a response that keeps trickling in. */
+const RESPONSE_TIMEOUT_MS = 5000;
+
+const guarded = new AsyncLocalStorage<((error: Error) => void) | undefined>();
+
+// With NODE_USE_ENV_PROXY, the default agent would send these requests to the proxy, which would see the machine's
+// credentials or answer with its own. No other code of ours uses that agent.
+http.globalAgent = new http.Agent();
+
+subscribe("http.client.request.created", (message) => {
+  const onExceeded = guarded.getStore();
+  if (onExceeded !== undefined) limitResponse((message as { request: ClientRequest }).request, onExceeded);
+});
+
+/**
+ * Limits the requests for a machine's or a container's credentials and region. The S3 library sends them with
+ * `node:http` and accepts no handler for them, so we find them through Node's diagnostics channel.
+ * Runs `work`, and rejects as soon as one of its requests exceeds a limit. The library would swallow that error, and
+ * only say that it found nothing.
+ */
+export function guardMetadataRequests<T>(work: () => Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => void guarded.run(reject, work).then(resolve, reject));
+}
+
+/** Exempts requests that have their own limits, such as those to STS. */
+function withoutGuard<T>(work: () => T): T {
+  return guarded.run(undefined, work);
+}
+
+function limitResponse(request: ClientRequest, onExceeded: (error: Error) => void): void {
+  const fail = (what: string): void => {
+    const error = new Error(`the response of the metadata service at ${request.host} ${what}`);
+    request.destroy(error);
+    onExceeded(error);
+  };
+  const timer = setTimeout(() => fail(`took more than ${RESPONSE_TIMEOUT_MS / 1000} s`), RESPONSE_TIMEOUT_MS);
+  request.once("close", () => clearTimeout(timer));
+  request.once("socket", (socket) => {
+    let bytes = 0;
+    const count = (chunk: Buffer): void => {
+      bytes += chunk.length;
+      if (bytes > METADATA_BYTES_MAX) fail(`is longer than ${METADATA_BYTES_MAX} bytes`);
+    };
+    socket.on("data", count);
+    request.once("close", () => socket.off("data", count));
+  });
 }

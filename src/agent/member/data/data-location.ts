@@ -1,8 +1,7 @@
-/** Where a machine keeps its member's data, the data that it has moved aside, and the data that it has staged. */
+/** Where a machine keeps its member's data, the data that it has moved aside or staged, and the agent's own files. */
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { getAgentFolder } from "./agent-folder.ts";
 
 /** A data directory. An empty `walDir` means `member/wal`. */
 export interface DataLocation {
@@ -44,4 +43,31 @@ function relocate(own: DataLocation, dataDir: string, suffix: string): DataLocat
 export function findExistingFolder(folder: string): string {
   const path = resolve(folder);
   return existsSync(path) || path === dirname(path) ? path : findExistingFolder(dirname(path));
+}
+
+/**
+ * Returns the absolute path of the folder for the agent's own files, which stays in place when the member's data is
+ * moved aside. Create the folder with `makeDirectory`, which gives it mode 0700.
+ */
+export function getAgentFolder(dataDir: string): string {
+  return resolve(dataDir, "agent");
+}
+
+/** Returns the file that a running agent keeps open and locked. */
+export function getAgentLockPath(dataDir: string): string {
+  return resolve(getAgentFolder(dataDir), "lock");
+}
+
+/** A certificate shares its file with its key, so that one rename replaces both. */
+export type TlsPaths = Readonly<Record<"peerCa" | "clientCa" | "peer" | "server" | "root", string>>;
+
+/** The files of the certificates that a machine issues for itself. */
+export function getTlsPaths(folder: string): TlsPaths {
+  return {
+    peerCa: join(folder, "peer-ca.pem"),
+    clientCa: join(folder, "client-ca.pem"),
+    peer: join(folder, "peer.pem"),
+    server: join(folder, "server.pem"),
+    root: join(folder, "root.pem"),
+  };
 }

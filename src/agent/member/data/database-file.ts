@@ -1,11 +1,17 @@
 /** Reads a v3 database in the same way whether etcd or a node wrote it. */
 
+import { LEFT_KEY, parseLeft } from "#agent/rules/membership/join-record.ts";
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { readBbolt } from "#etcd/bbolt/reader.ts";
-import type { BackendBucket, StoredRevision } from "#etcd/storage/backend.ts";
-import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
+import { type BackendBucket, BUCKETS, type StoredRevision } from "#etcd/storage/backend.ts";
+import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";
+import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
 import { type FileContents, readSqlite } from "#etcd/storage/sqlite-file.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 
 export interface DatabaseFile {
   get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;
@@ -49,4 +55,43 @@ function wrapBbolt(file: BboltDatabase): DatabaseFile {
       for (const { key, value } of file.items("key")) yield { ...decodeRevisionKey(key), value };
     },
   };
+}
+
+export interface DatabaseScan {
+  /** The index of the last entry that the database has applied. */
+  readonly index: number;
+  readonly revision: number;
+  readonly leftIds: readonly string[];
+}
+
+const LEFT = utf8Encode(LEFT_KEY);
+
+/**
+ * Reads every item of a database, which proves that its structure is intact. Returns its index, its revision and the
+ * members that have left.
+ * @throws the errors of `readDatabaseFile`.
+ */
+export function scanDatabase(path: string): DatabaseScan {
+  return readDatabaseFile(path, (file) => {
+    for (const bucket of BUCKETS) file.values(bucket);
+    // A compaction can remove the last revision, if that was a deletion.
+    const compacted = file.get("meta", utf8Encode(SCHEDULED_COMPACTION));
+    let revision = Math.max(1, compacted === undefined ? 0 : decodeRevisionKey(compacted).main);
+    let left = "";
+    for (const stored of file.revisions()) {
+      revision = Math.max(revision, stored.main);
+      const { key, value } = decodeKeyValue(stored.value);
+      if (compareBytes(key, LEFT) === 0) left = utf8Decode(value);
+    }
+    return { index: readFileConsistentIndex(file), revision, leftIds: parseLeft(left) };
+  });
+}
+
+/**
+ * Checks the hash of a file from `etcdctl snapshot save`, and scans it.
+ * @throws RefusedError snapshot_hash, or the errors of `scanDatabase`.
+ */
+export async function checkSnapshot(path: string): Promise<DatabaseScan> {
+  await checkSnapshotHash(path);
+  return scanDatabase(path);
 }

@@ -3,12 +3,9 @@ import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
 import type { DataLocation } from "./data-location.ts";
-import { readDatabaseFile } from "./database-file.ts";
-import type { MemberFiles } from "./member-files.ts";
+import { readDatabaseFile, scanDatabase } from "./database-file.ts";
+import { type MemberFiles, statData, statDatabase } from "./member-files.ts";
 import { describeData } from "./read-data.ts";
-import { scanDatabase } from "./scan-database.ts";
-import { statData } from "./stat-data.ts";
-import { statDatabase } from "./stat-database.ts";
 
 /** The inspection fails if the files have changed during this many reads in a row. */
 const READS_MAX = 5;

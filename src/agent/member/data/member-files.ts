@@ -1,17 +1,20 @@
 /** Finds the snapshot, the database and the part of the log from which a member would start. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { EMPTY_LOG, type LogPosition } from "#agent/rules/log-position.ts";
+import { EMPTY_LOG, type LogPosition } from "#agent/rules/lineage.ts";
 import { hasBboltData } from "#etcd/bbolt/reader.ts";
-import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
+import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";
 import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
 import { findNewestGeneration, getGenerationPath } from "#etcd/storage/generations.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import type { Entry } from "#raft/message.ts";
+import type { DataLocation } from "./data-location.ts";
 import { readDatabaseFile } from "./database-file.ts";
+import { withDiskErrors } from "./move-data-aside.ts";
 import { StoredLog } from "./stored-log.ts";
 
 export interface MemberFiles {
@@ -91,4 +94,51 @@ function readHead(path: string): DatabaseHead {
     index: readFileConsistentIndex(file),
     members: file.values("members").flatMap((value) => decodeContext(value)?.member ?? []),
   }));
+}
+
+interface DataStats {
+  /** Changes with every write. It is empty if there are no files, or if their folders cannot be listed. */
+  readonly fingerprint: string;
+  /** The size of all files together. */
+  readonly bytes: number;
+}
+
+/** Returns a value that changes with a member's files, without reading them. @throws EnvironmentError data_dir */
+export function statData(location: DataLocation): DataStats {
+  const { wal, snapshots } = getDataPaths(location);
+  let fingerprint = "";
+  let bytes = 0;
+  for (const path of [...listFilesWithSuffix(".wal", wal), ...listFilesWithSuffix("", snapshots)]) {
+    const stats = withDiskErrors("read the member's data", () => statSync(path, { throwIfNoEntry: false }));
+    // Skip shared memory and empty files: merely reading an SQLite database changes its `-shm` file, and creates an
+    // empty `-wal` file.
+    if (stats === undefined || stats.size === 0 || path.endsWith("-shm")) continue;
+    fingerprint += `${path} ${stats.ino} ${stats.size} ${stats.mtimeMs}\n`;
+    bytes += stats.size;
+  }
+  return { fingerprint, bytes };
+}
+
+interface DatabaseStats {
+  readonly bytes: number;
+  /** Milliseconds since 1970. A start of the member changes it too. */
+  readonly modifiedAt: number;
+}
+
+/**
+ * Measures a member's database without opening it.
+ * Both numbers are 0 without a database.
+ */
+export function statDatabase({ database }: MemberFiles): DatabaseStats {
+  let bytes = 0;
+  let modifiedAt = 0;
+  // SQLite keeps the newest changes in a second file.
+  const paths = database === undefined ? [] : [database.path, `${database.path}-wal`];
+  for (const path of paths) {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined || stats.size === 0) continue;
+    bytes += stats.size;
+    modifiedAt = Math.max(modifiedAt, Math.floor(stats.mtimeMs));
+  }
+  return { bytes, modifiedAt };
 }

@@ -7,7 +7,7 @@
  */
 import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { LogPosition } from "#agent/rules/log-position.ts";
+import type { LogPosition } from "#agent/rules/lineage.ts";
 import { readVersion } from "#etcd/cluster/member-buckets.ts";
 import { VERSION_KEY } from "#etcd/cluster/store-keys.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";

@@ -1,4 +1,5 @@
 /** Keeps an agent's state in `state.json`. */
+
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
@@ -7,9 +8,8 @@ import { AGENT_STATE } from "#agent/rules/schemas.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { getAgentFolder } from "./agent-folder.ts";
-import { withDiskErrors } from "./disk-errors.ts";
-import { moveDurably } from "./move-data-aside.ts";
+import { getAgentFolder } from "./data-location.ts";
+import { moveDurably, withDiskErrors } from "./move-data-aside.ts";
 
 const FILE = "state.json";
 

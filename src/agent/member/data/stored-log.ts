@@ -3,7 +3,7 @@
  * repairing it.
  */
 
-import type { LogPosition } from "#agent/rules/log-position.ts";
+import type { LogPosition } from "#agent/rules/lineage.ts";
 import { decodeNextState, decodeRecordData } from "#etcd/wal/contents.ts";
 import { type LocatedRecord, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
 import { decodeMark, RecordType } from "#etcd/wal/record.ts";

@@ -4,9 +4,9 @@ import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberProcess } from "#agent/member-program.ts";
-import { ExitErrorFinder, NO_ERROR } from "#agent/rules/exit-error.ts";
+import type { MemberProcess } from "#agent/machine.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
+import { ExitErrorFinder, NO_ERROR } from "#agent/rules/member-failures.ts";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
 import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
@@ -14,8 +14,7 @@ import { readMemberStatus } from "../member-status.ts";
 import { ReadProbe } from "../read-probe.ts";
 import type { AgentSettings, MemberSettings } from "../settings/agent-settings.ts";
 import { MemberProgress, measureSnapshots, measureWork, type ProcessWork } from "./member-progress.ts";
-import { stopProcesses } from "./orphan.ts";
-import { listDescendants, type ProcessIdentity, signalProcess } from "./process-identity.ts";
+import { listDescendants, type ProcessIdentity, signalProcess, stopProcesses } from "./orphan.ts";
 
 /** A longer line of the member's output is passed on in pieces. */
 const LINE_CHARACTERS_MAX = 65_536;

@@ -1,7 +1,9 @@
 /** Runs the wrapped command, etcd or `quorate node`, as the agent's child. */
-
 import type { ChildProcess } from "node:child_process";
-import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/member-program.ts";
+import { once } from "node:events";
+import { createServer, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
@@ -9,8 +11,13 @@ import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { getAgentFolder } from "../data/agent-folder.ts";
+import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
+import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { requestMember } from "#wire/client/http-client.ts";
+import { getAgentFolder } from "../data/data-location.ts";
 import { openPeerPort } from "../member-status.ts";
+import type { OwnPort } from "../own-port.ts";
+import type { MemberSettings } from "../settings/agent-settings.ts";
 import {
   type EtcdCommand,
   type MemberLaunch,
@@ -19,9 +26,6 @@ import {
 } from "../settings/etcd-command.ts";
 import type { JoinCommand } from "../settings/read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
-import { detectHang } from "./detect-hang.ts";
-import { findProxyVariable } from "./find-proxy-variable.ts";
-import { holdPorts } from "./hold-ports.ts";
 import { recordMember } from "./orphan.ts";
 import { spawnMember } from "./spawn-member.ts";
 import { readProgramVersion, tryEtcd } from "./try-etcd.ts";
@@ -139,4 +143,96 @@ function adaptToTerminal(launch: MemberLaunch, etcd: EtcdCommand): MemberLaunch 
 function adaptToSystemd({ argv, environment }: MemberLaunch): MemberLaunch {
   const changes = { MAINPID: String(process.pid), WATCHDOG_USEC: undefined, WATCHDOG_PID: undefined };
   return { argv, environment: environment["NOTIFY_SOCKET"] ? { ...environment, ...changes } : environment };
+}
+
+/**
+ * Returns the name of the proxy variable that etcd would use for `url`, spelled as it is set. It never returns the
+ * value, which may hold a password.
+ */
+export function findProxyVariable({ argv, environment }: MemberLaunch, url: string): string | undefined {
+  const target = parseDialTarget(url);
+  // `quorate node` always calls its peers directly. If the word `node` follows a flag, it is that flag's value and not
+  // the command.
+  const isNode = argv.some((word, at) => word === "node" && argv[at - 1]?.startsWith("-") === false);
+  if (isNode || target === undefined || target.socketPath !== undefined) return undefined;
+  const variable = target.secure ? "HTTPS_PROXY" : "HTTP_PROXY";
+  if (chooseProxyLikeGo(target.host, target.port, environment, variable) === undefined) return undefined;
+  return environment[variable] ? variable : variable.toLowerCase();
+}
+
+/**
+ * The greeting is neither HTTP nor TLS, so that nobody mistakes this machine for a dead member that used to have its
+ * address.
+ */
+const GREETING = "quorate: no member runs here yet\n";
+/** Connections to one port beyond this number are dropped. */
+const CONNECTIONS_MAX = 256;
+
+/** Implements `MemberProgram.holdPeerPorts`. */
+export async function holdPorts<T>(
+  urls: MemberSettings["listenPeerUrls"],
+  work: () => Promise<T>,
+): Promise<T | undefined> {
+  if (urls.some(({ scheme }) => scheme === "unix" || scheme === "unixs")) return undefined;
+  const sockets = new Set<Socket>();
+  const greet = (socket: Socket): void => {
+    sockets.add(socket);
+    socket.on("close", () => sockets.delete(socket));
+    socket.on("error", () => socket.destroy());
+    socket.resume().end(GREETING);
+  };
+  const servers = urls.map(({ host, port }) => {
+    const server = createServer(greet);
+    server.maxConnections = CONNECTIONS_MAX;
+    // In Go, 0.0.0.0 includes IPv6, and localhost prefers IPv4.
+    if (host === "0.0.0.0") return server.listen(port);
+    return server.listen(port, host === "localhost" ? "127.0.0.1" : host);
+  });
+  try {
+    const opened = await Promise.allSettled(servers.map((server) => once(server, "listening")));
+    return opened.every(({ status }) => status === "fulfilled") ? await work() : undefined;
+  } finally {
+    for (const socket of sockets) socket.destroy();
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}
+
+/**
+ * The timeout is counted in missed probes and not by the clock, so that suspending the machine costs only one probe.
+ */
+const PROBES_PER_TIMEOUT = 6;
+/**
+ * etcd and the node respond to this request once they have read their log. They need neither a quorum nor their
+ * database for it.
+ */
+const PROBE = { method: "GET", path: "/raft/probing", responseBytesMax: 4096 } as const;
+
+/**
+ * The agent's watchdog, which tells a member that hangs from one that is only starting, busy or without a quorum. Waits
+ * until a member that has responded before has been silent for `timeoutMs`. A rejection, for example of an expired
+ * certificate, shows that the member is alive. So do writes to disk, because a node may block until a defragmentation
+ * has finished.
+ * @returns false if `signal` aborts first.
+ */
+export async function detectHang(
+  peerPort: OwnPort,
+  countDiskBytes: () => number,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const intervalMs = Math.ceil(timeoutMs / PROBES_PER_TIMEOUT);
+  let hasStarted = false;
+  let missed = 0;
+  while (!signal.aborted) {
+    if (missed === PROBES_PER_TIMEOUT) return true;
+    const diskBytes = countDiskBytes();
+    const [answer] = await Promise.all([
+      peerPort.request((url, options) => requestMember(url, PROBE, options), intervalMs, signal),
+      sleep(intervalMs, undefined, { ref: false }),
+    ]);
+    hasStarted ||= answer.type === "answer" && answer.value.status === 200;
+    const isSilent = answer.type === "timeout" && countDiskBytes() === diskBytes;
+    missed = hasStarted && isSilent ? missed + 1 : 0;
+  }
+  return false;
 }

@@ -1,21 +1,19 @@
 /**
- * Finds and stops a member that has outlived its agent. Without a cgroup, that can happen if `setpriv` is missing, or
- * if a wrapper script has started the member.
+ * Keeps a data directory to one agent and one member. A member can outlive its agent if there is no cgroup and
+ * `setpriv` is missing, or if a wrapper script has started the member.
  */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+
+import { execFileSync } from "node:child_process";
+import { readFileSync, readlinkSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as v from "valibot";
-import { EnvironmentError } from "#lib/errors.ts";
+import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
+import { EnvironmentError, hasCode } from "#lib/errors.ts";
+import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import {
-  identifyProcess,
-  isRunning,
-  listDescendants,
-  type ProcessIdentity,
-  signalProcess,
-} from "./process-identity.ts";
+import { getAgentFolder, getAgentLockPath } from "../data/data-location.ts";
 
 const FILE = "member.pid";
 /** An orphan gets this long after SIGTERM, and as long again after SIGKILL. */
@@ -88,4 +86,103 @@ function readRecord(folder: string): readonly ProcessIdentity[] {
 function identifyFolder(folder: string): string {
   const { dev, ino } = statSync(folder, { bigint: true });
   return `${dev}:${ino}`;
+}
+
+export interface ProcessIdentity {
+  readonly pid: number;
+  /** An opaque value, only useful for comparing. */
+  readonly startedAt: string;
+}
+
+/** The position of `starttime` among the fields after `state`. Source: proc_pid_stat(5). */
+const START_TIME_FIELD = 18;
+
+/** Returns a process's identity, or undefined if it has ended or the system does not say when it started. */
+export function identifyProcess(pid: number): ProcessIdentity | undefined {
+  try {
+    const startedAt = process.platform === "linux" ? readProc(pid) : readPs(pid);
+    return startedAt === undefined ? undefined : { pid, startedAt };
+  } catch {
+    return undefined;
+  }
+}
+
+export function isRunning({ pid, startedAt }: ProcessIdentity): boolean {
+  return identifyProcess(pid)?.startedAt === startedAt;
+}
+
+/** Sends a signal, unless the process has ended or belongs to another user. */
+export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): void {
+  try {
+    if (isRunning(identity)) process.kill(identity.pid, signal);
+  } catch {
+    // The caller finds out whether the process still runs.
+  }
+}
+
+/**
+ * Lists a process's descendants, such as those that a wrapper script has started without `exec`. It only finds them on
+ * Linux.
+ */
+export function listDescendants(pid: number): readonly ProcessIdentity[] {
+  try {
+    const ids = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+    const children = ids.flatMap((id) => identifyProcess(Number(id)) ?? []);
+    return [...children, ...children.flatMap((child) => listDescendants(child.pid))];
+  } catch {
+    return [];
+  }
+}
+
+function readProc(pid: number): string | undefined {
+  // The /proc of another PID namespace lists other processes under the same numbers.
+  if (readlinkSync("/proc/self") !== String(process.pid)) return undefined;
+  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  return state === "Z" ? undefined : `${boot} ${fields[START_TIME_FIELD]}`;
+}
+
+function readPs(pid: number): string {
+  return execFileSync("/bin/ps", ["-o", "lstart=", "-p", String(pid)], {
+    encoding: "utf8",
+    env: { TZ: "UTC" },
+  });
+}
+
+/**
+ * Keeps a second agent away from a data directory.
+ * Takes the agent's lock, stops any member that an earlier agent has left behind, and then runs `work`.
+ * @throws EnvironmentError data_dir_in_use
+ */
+export async function withAgentLock<T>(dataDir: string, logger: Logger, work: () => Promise<T>): Promise<T> {
+  const lock = tryLock(dataDir, logger);
+  try {
+    if (lock !== undefined) await stopOrphan(getAgentFolder(dataDir), logger);
+    return await work();
+  } finally {
+    lock?.close();
+  }
+}
+
+function tryLock(dataDir: string, logger: Logger): { close(): void } | undefined {
+  const folder = getAgentFolder(dataDir);
+  try {
+    makeDirectory(folder);
+    return lockFile(dataDir, getAgentLockPath(dataDir));
+  } catch (cause) {
+    if (hasCode(cause, "data_dir_in_use")) {
+      throw new EnvironmentError(
+        "data_dir_in_use",
+        `the data directory ${dataDir} is in use by another \`quorate join\``,
+        {
+          advice: "stop that process, or choose another directory (--data-dir)",
+          cause,
+        },
+      );
+    }
+    // A full disk may have no room for the folder. The member must start anyway, and it locks its own files.
+    logger.warn("cannot lock the data directory against a second agent", { error: cause });
+    return undefined;
+  }
 }

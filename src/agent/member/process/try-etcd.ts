@@ -6,14 +6,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { TRIAL_FAILED } from "#agent/rules/choose-announcement.ts";
-import { ExitErrorFinder, NO_ERROR } from "#agent/rules/exit-error.ts";
+import { ExitErrorFinder, NO_ERROR } from "#agent/rules/member-failures.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { formatMemberValue } from "#client/registration/initial-cluster.ts";
+import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import { makeDataFolder } from "#etcd/data-dir/data-paths.ts";
 import { getErrorCode, RefusedError } from "#lib/errors.ts";
-import { getAgentFolder } from "../data/agent-folder.ts";
+import { ETCD_RELEASES, type MinorVersion } from "#wire/proto/etcd-version.ts";
+import { getAgentFolder } from "../data/data-location.ts";
 import { type EtcdCommand, NO_QUOTA } from "../settings/etcd-command.ts";
-import { getNodeVersion, parseProgramVersion } from "./parse-program-version.ts";
 import { spawnMember } from "./spawn-member.ts";
 
 /** A program passes the trial if it has neither failed nor contacted our fake peer within this time. */
@@ -121,4 +122,33 @@ function findFailureReason(output: string): string {
   const finder = new ExitErrorFinder();
   for (const line of output.split("\n")) finder.add(line);
   return finder.find() ?? NO_ERROR;
+}
+
+/** The output of `--version` and the log of etcd 3.4 have the first form, and the log of later releases has the second. */
+const ETCD_VERSION = /(?:etcd Version: |"etcd-version": ?")(3\.\d{1,3}\.[\w.+-]{1,26})/;
+const NODE_VERSION = /^quorate Version: |quorate-version/m;
+const MINORS = Object.keys(ETCD_RELEASES) as readonly MinorVersion[];
+
+/**
+ * Finds the version in the output of `--version`, or in the log of a start. That also works through a script or `docker
+ * run`.
+ */
+export function parseProgramVersion(
+  output: string,
+  etcd: Pick<EtcdCommand, "readSetting">,
+): ProgramVersion | undefined {
+  if (NODE_VERSION.test(output)) return getNodeVersion(etcd);
+  const [, own] = ETCD_VERSION.exec(output) ?? [];
+  if (own === undefined) return undefined;
+  // Late releases of 3.4 have this flag for a downgrade. With any other release, the trial start would have failed on
+  // it.
+  const followsNext = /^(?:1|t|true)$/i.test(etcd.readSetting("next-cluster-version-compatible"));
+  return { own, newest: followsNext ? ETCD_RELEASES["3.5"] : undefined };
+}
+
+/** Returns the versions of etcd that `quorate node` can act as. */
+function getNodeVersion(etcd: Pick<EtcdCommand, "readSetting">): ProgramVersion {
+  const pinned = MINORS.find((minor) => minor === etcd.readSetting("cluster-version"));
+  const { version, newestVersion } = getVersionRange(pinned);
+  return { own: version, newest: newestVersion, isNode: true };
 }

@@ -8,6 +8,7 @@ import { isSigned, requireJoinUrl } from "#client/signed/join-url.ts";
 import { AGENT_FLAG_NAMES } from "#etcd/config/agent-only.ts";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { AGENT_VARIABLES, OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
@@ -19,7 +20,6 @@ import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#lib/flags/secret-flags.ts"
 import { silentLogger } from "#lib/log/logger.ts";
 import { containsSecret } from "#wire/signed/secret-checksum.ts";
 import { chooseDiscovery, type DiscoveryChoice } from "./choose-discovery.ts";
-import { addFileSettings, type EtcdFile, getFileSetting, toSection } from "./etcd-file.ts";
 import { JOIN_FLAGS } from "./join-flags.ts";
 
 export interface MemberLaunch {
@@ -368,4 +368,36 @@ function parseFile(path: string, text: string): EtcdFile {
     document.errors[0]?.message.split("\n")[0] ?? (isMap(document.contents) ? "" : "expected KEY: VALUE");
   if (problem !== "") throw new UsageError(`cannot read etcd's configuration file ${path}: ${problem}`);
   return toSection(document.toJS());
+}
+
+/** The top-level keys, in lower case. */
+type EtcdFile = ReadonlyMap<string, unknown>;
+
+function getFileSetting(file: EtcdFile, name: string): unknown {
+  const [outer, inner] = toKeys(name);
+  return inner === undefined ? file.get(outer) : toSection(file.get(outer)).get(inner);
+}
+
+function addFileSettings(file: EtcdFile, settings: Readonly<Record<string, unknown>>): EtcdFile {
+  const changed = new Map(file);
+  for (const [name, value] of Object.entries(settings)) {
+    const [outer, inner] = toKeys(name);
+    if (inner === undefined) changed.set(outer, value);
+    else changed.set(outer, Object.fromEntries([...toSection(changed.get(outer)), [inner, value]]));
+  }
+  return changed;
+}
+
+/** Turns a YAML mapping into a map with lower-case keys, because Go ignores their case. */
+function toSection(value: unknown): EtcdFile {
+  return new Map(Object.entries(value ?? {}).map(([key, inner]) => [key.toLowerCase(), inner]));
+}
+
+/**
+ * Maps a flag name to its key in the file. Only the TLS sections matter here, because the agent removes the discovery
+ * section as a whole.
+ */
+function toKeys(name: string): readonly [outer: string, inner: string | undefined] {
+  const [, outer = name, inner] = /^(\w+-transport-security): (.+)/.exec(FILE_KEYS.get(name) ?? "") ?? [];
+  return [outer, inner];
 }

@@ -1,5 +1,12 @@
-/** The facts in a backup's name. Pure. */
-import { EMPTY_LOG, type LogPosition } from "../log-position.ts";
+/**
+ * The facts in a backup's name, and whether they show that it may come from a copy of the cluster, such as one that was
+ * restored for a rehearsal with the same join URL. Pure.
+ */
+
+import { RefusedError } from "#lib/errors.ts";
+import { EMPTY_LOG, type LogPosition } from "../lineage.ts";
+import type { ListedBackup } from "../machine-status.ts";
+import { formatTime } from "../recovery/recovery-request.ts";
 
 export interface BackupInfo {
   /** When the backup was taken, by the clock of the machine that took it, in milliseconds since 1970. */
@@ -23,4 +30,39 @@ export const NO_CLUSTER = { clusterId: "0", generation: 0, revision: 0, lastEntr
 /** Orders backups newest first: by generation, then by revision, and only then by time. */
 export function compareNewestFirst(a: BackupInfo, b: BackupInfo): number {
   return b.generation - a.generation || b.revision - a.revision || b.time - a.time;
+}
+
+export const MAY_BE_COPY =
+  "two clusters have stored backups here, and the later one may only be a copy, as after a rehearsal with this join URL";
+
+/**
+ * Returns the newest backup of an earlier cluster that kept taking backups after this backup's cluster began. Both a
+ * copy and a real successor have a higher generation, but a cluster that was really replaced takes no more backups.
+ */
+export function findOriginal(
+  { clusterId, generation }: ListedBackup,
+  listed: readonly ListedBackup[],
+): ListedBackup | undefined {
+  const began = listed
+    .filter((each) => each.clusterId === clusterId)
+    .reduce((earliest, { time }) => Math.min(earliest, time), Number.POSITIVE_INFINITY);
+  return listed
+    .filter((each) => each.clusterId !== clusterId && each.generation <= generation && each.time > began)
+    .toSorted((a, b) => b.generation - a.generation || b.time - a.time)[0];
+}
+
+/**
+ * Throws if the backup may come from a copy. This is for commands that only have the listing.
+ * @param flag The command's flag for a backup's time, which the advice names.
+ * @throws RefusedError other_cluster
+ */
+export function assertNotFromCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
+  const original = findOriginal(backup, listed);
+  if (original === undefined) return;
+  const choices = [original, backup].map(
+    ({ time, generation }) => `${flag} ${formatTime(time)} for generation ${generation}`,
+  );
+  throw new RefusedError("other_cluster", MAY_BE_COPY, {
+    advice: `choose with ${choices.join(", or ")}; or delete the other cluster's backups, whose names have its generation after "-g"`,
+  });
 }

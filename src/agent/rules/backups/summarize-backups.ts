@@ -1,7 +1,10 @@
-/** Summarizes the members' backup status into the two fields of a report, `lastBackup` and `backupFault`. Pure. */
+/** Combines what the machines say about their backups, for a report and for a listing. Pure. */
+
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
-import type { MachineStatus } from "../machine-status.ts";
+import type { ListedBackup, MachineStatus } from "../machine-status.ts";
+import type { MachineSurvey } from "../machine-survey.ts";
 import { isBackupOverdue } from "./backup-status.ts";
 
 /** `dropped`: the machine has lost its `--backup-to`. `unset`: it never had one. `declined`: it has `--backup-to none`. */
@@ -83,4 +86,55 @@ export function summarizeBackups(
   }
   const isForgotten = areBackupsForgotten(members, lastBackup);
   return { lastBackup, backupFault: isForgotten ? "no member takes backups any more" : undefined };
+}
+
+export interface CollectedBackups {
+  /** Sorted newest first. `machines` names the machines that can read the backup. */
+  readonly backups: readonly (ListedBackup & { readonly machines: readonly string[] })[];
+  /** Why the list may be incomplete. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Merges the machines' lists of backups, which differ unless they share a bucket or a directory.
+ * @param survey The result of an inspection.
+ * @param missed The addresses that deserve a warning if they are silent, even if other machines have responded.
+ * @throws RefusedError or EnvironmentError if no machine lists a backup.
+ */
+export function collectBackups(
+  { machines, failures }: Pick<MachineSurvey, "machines" | "failures">,
+  missed: readonly string[],
+): CollectedBackups {
+  const byName = new Map<string, CollectedBackups["backups"][number]>();
+  const warnings = [...failures]
+    .filter(([address]) => machines.length === 0 || missed.includes(address))
+    .map(([address, { text }]) => `cannot ask the agent at ${address}: ${text}`);
+  for (const { name, backups } of machines) {
+    if (backups?.problem !== undefined) warnings.push(`${name}: ${backups.problem}`);
+    for (const backup of backups?.found ?? []) {
+      if (backups?.damaged.includes(backup.name)) warnings.push(`${name} has found ${backup.name} damaged`);
+      else
+        byName.set(backup.name, {
+          ...backup,
+          machines: [...(byName.get(backup.name)?.machines ?? []), name],
+        });
+    }
+  }
+  if (byName.size > 0) return { backups: [...byName.values()].toSorted((a, b) => b.time - a.time), warnings };
+  if (machines.length === 0)
+    throw new EnvironmentError("agent_unreachable", ["no agent has answered", ...warnings].join("; "), {
+      advice:
+        "name a machine with --machine, or read the backups directly with --from; " +
+        "if the members have their own peer CA, set --peer-cacert, --peer-cert and --peer-key",
+    });
+  const listings = machines.flatMap(({ backups }) => backups ?? []);
+  if (listings.length > 0 && listings.every(({ problem }) => problem !== undefined))
+    throw new EnvironmentError("backup_failed", ["no machine can read its backups", ...warnings].join("; "), {
+      advice: "repair the destination, or read it from here with --from",
+    });
+  throw new RefusedError("backup_missing", ["the machines list no backup", ...warnings].join("; "), {
+    advice: machines.some(({ takesBackups }) => takesBackups)
+      ? "wait for the first backup, or run `quorate status` to see why it fails"
+      : "start `quorate join` with --backup-to on every machine",
+  });
 }

@@ -4,9 +4,8 @@
  */
 
 import { createFinding, type Finding, findCauses, type HealthCode } from "#wire/health/finding.ts";
-import { hasLeader, isServing } from "../machine-status.ts";
+import { BOTH_JOIN_URLS, hasLeader, isServing, type SecretStatus } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
-import { BOTH_JOIN_URLS, type SecretStatus } from "../secret-status.ts";
 import { type ClusterStatusView, findMembership } from "./cluster-status-view.ts";
 
 export interface Rotation {

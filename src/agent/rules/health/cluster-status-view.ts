@@ -1,10 +1,19 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
 import type { Announcement, Report, ReportedMember } from "#wire/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
-import { type ClusterMembers, hasLeader, isServing, type MachineStatus } from "../machine-status.ts";
-import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
-import type { SecretStatus } from "../secret-status.ts";
-import { findSilentMembers, type SilentMember } from "../silent-members.ts";
+import {
+  type ClusterMembers,
+  hasLeader,
+  isServing,
+  type MachineStatus,
+  type SecretStatus,
+} from "../machine-status.ts";
+import {
+  type AnsweringMachine,
+  findSilentMembers,
+  type MachineSurvey,
+  type SilentMember,
+} from "../machine-survey.ts";
 
 export interface TokenHints {
   readonly report?: Pick<Report, "clusterId" | "members" | "health" | "lastBackup"> | undefined;
@@ -78,4 +87,27 @@ function compareKnowledge(a: MachineStatus, b: MachineStatus): number {
     compare(({ data }) => data?.generation ?? 0) ||
     compare(({ member }) => member?.appliedIndex ?? 0)
   );
+}
+
+/**
+ * Returns a machine whose member belongs to the join URL's cluster, preferably one that serves. Returns undefined if no
+ * member has published a client URL yet, or if two clusters qualify.
+ */
+export function chooseCluster(
+  machines: readonly MachineStatus[],
+  report?: Pick<Report, "clusterId" | "generation">,
+): MachineStatus | undefined {
+  const current = machines.filter(({ member, data }) => {
+    const cluster = member?.cluster;
+    if (!cluster?.members.some(({ clientUrls }) => clientUrls.length > 0)) return false;
+    if (machines.some(({ lineage }) => isReplaced(lineage, cluster.clusterId))) return false;
+    // Right after a recovery, the token still describes the old cluster.
+    return (
+      report === undefined ||
+      report.clusterId === cluster.clusterId ||
+      (data?.generation ?? 0) > report.generation
+    );
+  });
+  if (new Set(current.map(({ member }) => member?.cluster?.clusterId)).size > 1) return undefined;
+  return current.find(({ member }) => isServing(member)) ?? current[0];
 }

@@ -6,11 +6,9 @@ import { getQuorum } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "../lineage.ts";
-import { isServing, toMemberEvidence } from "../machine-status.ts";
-import type { AnsweringMachine } from "../machine-survey.ts";
+import { BOTH_JOIN_URLS, isServing, toMemberEvidence } from "../machine-status.ts";
+import { type AnsweringMachine, describeSilence, type SilentMember } from "../machine-survey.ts";
 import { sharesUrl } from "../membership/decide-join.ts";
-import { BOTH_JOIN_URLS } from "../secret-status.ts";
-import { describeSilence, type SilentMember } from "../silent-members.ts";
 import { checkRoomForCopy } from "../space.ts";
 import { type ClusterStatusView, findMembership, type TokenHints } from "./cluster-status-view.ts";
 

@@ -1,5 +1,10 @@
 /** Chooses the next step of a machine without data whose cluster already runs (docs/internals/replacement.md). Pure. */
 
+import {
+  buildInitialCluster,
+  formatMemberValue,
+  type InitialCluster,
+} from "#client/registration/initial-cluster.ts";
 import type { Registrant } from "#client/registration/rules.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
@@ -195,4 +200,20 @@ export function sharesUrl(a: Pick<Member, "peerUrls">, b: Pick<Member, "peerUrls
 
 export function listVoters({ members }: Pick<Survey, "members">): readonly Member[] {
   return members.filter(({ isLearner }) => !isLearner);
+}
+
+/**
+ * Builds `--initial-cluster` for a running cluster.
+ * Names the other members by their IDs, because their names may be empty or duplicated. That works because etcd matches
+ * them by peer URL.
+ */
+export function buildExistingCluster(
+  members: readonly Pick<Member, "id" | "peerUrls">[],
+  token: string,
+  self?: Pick<Member, "id" | "name">,
+): InitialCluster {
+  const values = members.map(({ id, peerUrls }) =>
+    formatMemberValue(id === self?.id ? self.name : formatId(id), peerUrls),
+  );
+  return buildInitialCluster(values, token);
 }

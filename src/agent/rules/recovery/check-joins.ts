@@ -6,12 +6,11 @@ import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { checkProtection, findWeakness } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
-import { checkQuota } from "../check-quota.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { checkVersion, type ProgramVersion, parseMinor } from "../membership/check-version.ts";
+import { checkQuota } from "../space.ts";
 import type { KnownCluster } from "./known-clusters.ts";
-import type { RecoverySource } from "./recovery-source.ts";
-import { findShortage } from "./required-space.ts";
+import { findShortage, type RecoverySource } from "./recovery-source.ts";
 
 export interface PlannedJoin {
   readonly name: string;

@@ -1,9 +1,8 @@
 /** Chooses the data from which the new cluster starts. Pure. */
 import type { Problem } from "#lib/errors.ts";
-import { findOriginal, MAY_BE_COPY } from "../backups/find-original.ts";
+import { findOriginal, MAY_BE_COPY } from "../backups/backup-info.ts";
 import { listAgentAddresses } from "../contact.ts";
-import { hasLostWrites, isReplaced } from "../lineage.ts";
-import { comparePositions } from "../log-position.ts";
+import { comparePositions, hasLostWrites, isReplaced } from "../lineage.ts";
 import { hasLeader, type ListedBackup } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { findVersionProblem } from "./check-joins.ts";

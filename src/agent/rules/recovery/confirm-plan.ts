@@ -2,8 +2,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { createSupersededError } from "../agent-state.ts";
 import { listAgentAddresses, toContact } from "../contact.ts";
-import { type Lineage, toGeneration } from "../lineage.ts";
-import { EMPTY_LOG } from "../log-position.ts";
+import { EMPTY_LOG, type Lineage, toGeneration } from "../lineage.ts";
 import type { ClusterMembers } from "../machine-status.ts";
 import type { MachineSurvey } from "../machine-survey.ts";
 import { isHigher } from "./attempt.ts";

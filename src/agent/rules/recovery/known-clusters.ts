@@ -1,11 +1,22 @@
 /** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toContact } from "../contact.ts";
-import { findReplaced, GENERATION_REVISIONS, type Lineage, type ReplacedCluster } from "../lineage.ts";
-import { comparePositions, EMPTY_LOG } from "../log-position.ts";
+import {
+  comparePositions,
+  EMPTY_LOG,
+  findReplaced,
+  GENERATION_REVISIONS,
+  type Lineage,
+  type ReplacedCluster,
+} from "../lineage.ts";
 import type { DataStatus, ListedBackup } from "../machine-status.ts";
-import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
-import { findSilentMembers, hasDisk, type SilentMember } from "../silent-members.ts";
+import {
+  type AnsweringMachine,
+  findSilentMembers,
+  hasDisk,
+  type MachineSurvey,
+  type SilentMember,
+} from "../machine-survey.ts";
 import type { OpenAttempt } from "./attempt.ts";
 import type { ReportHint } from "./recovery-request.ts";
 import { isComplete, type RecoverySource } from "./recovery-source.ts";

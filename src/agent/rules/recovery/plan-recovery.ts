@@ -6,8 +6,7 @@ import type { Problem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
-import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
-import type { SilentMember } from "../silent-members.ts";
+import type { AnsweringMachine, MachineSurvey, SilentMember } from "../machine-survey.ts";
 import type { Attempt } from "./attempt.ts";
 import { checkJoins, findWeakStart, type PlannedJoin } from "./check-joins.ts";
 import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";
@@ -20,13 +19,13 @@ import {
 } from "./known-clusters.ts";
 import type { RecoveryOrder, RecoveryRequest } from "./recovery-request.ts";
 import {
+  findShortage,
   isBeingServed,
   isComplete,
   listBackupSources,
   listDataSources,
   type RecoverySource,
 } from "./recovery-source.ts";
-import { findShortage } from "./required-space.ts";
 
 /**
  * Limits how far other machines can raise the generation above REPORTED_GENERATION_MAX, or above the chosen machine's

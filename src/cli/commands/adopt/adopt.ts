@@ -1,8 +1,7 @@
 /** `quorate adopt`: gives a running cluster a signed token, replaces its secret, or points an existing token at it. */
-import { BOTH_JOIN_URLS } from "#agent/rules/secret-status.ts";
-import { adoptCluster } from "#agent/token/adopt-cluster.ts";
-import { createSuccessor } from "#agent/token/create-successor.ts";
-import { formatSettings } from "#agent/token/format-settings.ts";
+import { BOTH_JOIN_URLS } from "#agent/rules/machine-status.ts";
+import { adoptCluster, createSuccessor } from "#agent/token/adopt-cluster.ts";
+import { formatSettings } from "#agent/token/report-cluster.ts";
 import { defineCommand, printNote, syncOutput } from "#cli/support/command.ts";
 import { openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
 import { toTokenSettings } from "#cli/support/service-flags.ts";

@@ -1,9 +1,9 @@
 /** `quorate adopt --finish`: removes what the old secret can still use, and says what remains. */
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { openStore } from "#agent/backup/open-store.ts";
+import { openStore } from "#agent/backup/backup-store.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
-import { BOTH_JOIN_URLS } from "#agent/rules/secret-status.ts";
-import { deletePredecessor } from "#agent/token/delete-predecessor.ts";
+import { BOTH_JOIN_URLS } from "#agent/rules/machine-status.ts";
+import { deletePredecessor } from "#agent/token/adopt-cluster.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";

@@ -1,11 +1,11 @@
 /** Finds the cluster whose secret is to be replaced, and what its new token inherits. */
 import { readHints } from "#agent/api/find-machines.ts";
-import { decideTakeover } from "#agent/rules/decide-takeover.ts";
 import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
 import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
+import { decideTakeover } from "#agent/rules/lineage.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import type { Predecessor } from "#agent/token/create-successor.ts";
-import { formatSettings } from "#agent/token/format-settings.ts";
+import type { Predecessor } from "#agent/token/adopt-cluster.ts";
+import { formatSettings } from "#agent/token/report-cluster.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";

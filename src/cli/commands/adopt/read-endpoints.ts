@@ -1,7 +1,7 @@
 /** Reads the member list from the members in `--endpoints`. */
 
 import { findLocalAgent } from "#agent/api/local-agent.ts";
-import { openMemberAccess } from "#agent/api/member-access.ts";
+import { openMemberAccess } from "#agent/api/operator-access.ts";
 import { openClientAccess } from "#agent/member/cluster-access.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
 import type { ObservedCluster } from "#client/signed/next-report.ts";

@@ -1,11 +1,13 @@
 /** Connects `quorate ctl` to the cluster of a join URL. */
 import { setMaxListeners } from "node:events";
-import { listClientUrls } from "#agent/api/list-client-urls.ts";
-import { locateCluster } from "#agent/api/locate-cluster.ts";
-import { explainCertificates, type MemberAccess, openMemberAccess } from "#agent/api/member-access.ts";
-import { openAgentAccess } from "#agent/api/operator-access.ts";
-import { classifyClientFailure } from "#agent/member/classify-failure.ts";
-import { isSecure } from "#agent/member/cluster-access.ts";
+import { listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
+import {
+  explainCertificates,
+  type MemberAccess,
+  openAgentAccess,
+  openMemberAccess,
+} from "#agent/api/operator-access.ts";
+import { classifyClientFailure, isSecure } from "#agent/member/cluster-access.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import { createTokenService } from "#client/http/token-service.ts";
 import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";

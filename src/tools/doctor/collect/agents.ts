@@ -1,7 +1,7 @@
 /** Queries the agents of a cluster with a join URL, as `quorate status` does. */
 
 import { findMachines, readHints } from "#agent/api/find-machines.ts";
-import type { AgentNetwork } from "#agent/network.ts";
+import type { AgentNetwork } from "#agent/machine.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import type { AgentFacts } from "../assess/verdict.ts";
 import { requireExpectedError } from "../node-messages.ts";

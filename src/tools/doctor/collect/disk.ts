@@ -11,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { getAgentLockPath } from "#agent/member/data/agent-folder.ts";
+import { getAgentLockPath } from "#agent/member/data/data-location.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { decodeContext } from "#etcd/members/member-json.ts";

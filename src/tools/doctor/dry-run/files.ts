@@ -3,7 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { deriveClientTls } from "#agent/tls/derived-client-tls.ts";
+import { deriveClientTls } from "#agent/api/operator-access.ts";
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { openAuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import { warnAboutIgnoredTls } from "#node/member/listeners.ts";

@@ -1,7 +1,6 @@
 /** Performs a dry run of `quorate join`, with the member's own credentials. */
 
-import type { Explanation } from "#agent/dry-run.ts";
-import { explainJoin } from "#agent/explain-join.ts";
+import { type Explanation, explainJoin } from "#agent/dry-run.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildCluster } from "#agent/backup/jobs/build-cluster.ts";
+import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY } from "#agent/rules/membership/join-record.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";

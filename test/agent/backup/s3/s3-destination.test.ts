@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { S3Client } from "@aws-sdk/client-s3";
 import { expect, test, vi } from "vitest";
+import { openDestination } from "#agent/backup/backup-store.ts";
 import type { Destination } from "#agent/backup/destination.ts";
-import { openDestination } from "#agent/backup/open-destination.ts";
 import { collectBytes } from "../memory-destination.ts";
 import { stubAwsVariables } from "./fake-aws.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { StoredLog } from "#agent/member/data/stored-log.ts";
-import { EMPTY_LOG } from "#agent/rules/log-position.ts";
+import { EMPTY_LOG } from "#agent/rules/lineage.ts";
 import { readContents } from "#etcd/wal/contents.ts";
 import { storeMember, toEntries } from "#test/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/etcd/state/mvcc/support/requests.ts";

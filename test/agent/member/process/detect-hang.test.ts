@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { OwnPort } from "#agent/member/own-port.ts";
-import { detectHang } from "#agent/member/process/detect-hang.ts";
+import { detectHang } from "#agent/member/process/child-program.ts";
 
 const ANSWERS: Readonly<Record<string, object>> = {
   A: { type: "answer", value: { status: 200 } },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findProxyVariable } from "#agent/member/process/find-proxy-variable.ts";
+import { findProxyVariable } from "#agent/member/process/child-program.ts";
 
 test.for([
   ["etcd", "http", { HTTP_PROXY: "proxy:1", NO_PROXY: "service" }, "HTTP_PROXY"],

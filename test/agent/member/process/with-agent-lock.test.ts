@@ -2,10 +2,8 @@ import { spawn } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { getAgentFolder } from "#agent/member/data/agent-folder.ts";
-import { recordMember } from "#agent/member/process/orphan.ts";
-import { identifyProcess } from "#agent/member/process/process-identity.ts";
-import { withAgentLock } from "#agent/member/process/with-agent-lock.ts";
+import { getAgentFolder } from "#agent/member/data/data-location.ts";
+import { identifyProcess, recordMember, withAgentLock } from "#agent/member/process/orphan.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { applyDefaults } from "#agent/member/settings/apply-defaults.ts";
-import { wantsDefaults } from "#agent/member/settings/default-settings.ts";
+import { applyDefaults, wantsDefaults } from "#agent/member/settings/default-settings.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";

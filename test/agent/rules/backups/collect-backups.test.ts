@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { collectBackups } from "#agent/rules/backups/collect-backups.ts";
+import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listBackups, makeBackup, makeMachine, NOW, REFUSED } from "../builders.ts";
 
 test("each backup is listed once with its machines, and whatever is missing from the list causes a warning", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
+import type { SecretStatus } from "#agent/rules/machine-status.ts";
 import type { AnsweringMachine } from "#agent/rules/machine-survey.ts";
-import type { SecretStatus } from "#agent/rules/secret-status.ts";
 import { makeAttempt, makeMachine, makeReport, makeSurvey, makeSurvivor, RUNS, serve } from "../builders.ts";
 
 const OLD = { id: "01d", hasBackup: true };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { listClientUrls } from "#agent/api/list-client-urls.ts";
-import { chooseCluster } from "#agent/rules/health/choose-cluster.ts";
+import { listClientUrls } from "#agent/api/locate-cluster.ts";
+import { chooseCluster } from "#agent/rules/health/cluster-status-view.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { makeMember, makeRecovered, makeSurvivor } from "../builders.ts";
 

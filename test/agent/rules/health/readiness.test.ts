@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { assessStop, type StopEvidence } from "#agent/rules/health/assess-stop.ts";
-import { assessServing } from "#agent/rules/health/readiness.ts";
+import { assessServing, assessStop, type StopEvidence } from "#agent/rules/health/readiness.ts";
 import type { MachineStatus, MemberStatus } from "#agent/rules/machine-status.ts";
 import { DAMAGED, makeAttempt, makeData, makeMachine, makeMember, makeMembers } from "../builders.ts";
 

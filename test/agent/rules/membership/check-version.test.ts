@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseProgramVersion } from "#agent/member/process/parse-program-version.ts";
+import { parseProgramVersion } from "#agent/member/process/try-etcd.ts";
 import {
   checkFounderVersions,
   checkStoredVersion,

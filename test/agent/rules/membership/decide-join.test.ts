@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { getAlarmAdvice } from "#agent/rules/membership/alarm-advice.ts";
 import { decideJoin, listVoters, type Newcomer, sharesUrl } from "#agent/rules/membership/decide-join.ts";
+import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import {
   type Liveness,
   type Observation,

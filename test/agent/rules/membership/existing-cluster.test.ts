@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { buildExistingCluster } from "#agent/rules/membership/existing-cluster.ts";
+import { buildExistingCluster } from "#agent/rules/membership/decide-join.ts";
 
 it("a running cluster's members are named by ID, except for the one that joins", () => {
   const members = [

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { classifyClientFailure, classifyPeerFailure } from "#agent/member/classify-failure.ts";
+import { classifyClientFailure, classifyPeerFailure } from "#agent/member/cluster-access.ts";
 import { explainAccessFailure, hidesClientUrls } from "#agent/rules/membership/explain-access-failure.ts";
 import { WrongMemberError } from "#wire/etcd/member-connection.ts";
 

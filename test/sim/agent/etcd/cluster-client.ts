@@ -1,10 +1,11 @@
 /** A joining machine's or an operator's connection to a cluster. Faults concentrate on the few calls under the lock. */
+
+import type { ClusterLocation, OpenCluster } from "#agent/machine.ts";
 import type { ShrinkingCluster } from "#agent/membership/departure.ts";
 import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
-import type { ClusterLocation, OpenCluster } from "#agent/network.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import { getAlarmAdvice } from "#agent/rules/membership/alarm-advice.ts";
 import type { Roster } from "#agent/rules/membership/decide-leave.ts";
+import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/membership/survey.ts";
 import type { Member } from "#etcd/members/member.ts";

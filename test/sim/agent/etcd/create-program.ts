@@ -1,6 +1,6 @@
 /** Starts the simulated etcd: with its data, as a founder, or as a member that was added. */
 
-import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/member-program.ts";
+import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
 import { parseMinor } from "#agent/rules/membership/check-version.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";

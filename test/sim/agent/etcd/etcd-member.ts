@@ -1,6 +1,6 @@
 /** A running etcd. Elections and rounds of replication are atomic, but follow Raft's rules and each member's own list. */
-import type { MemberProcess } from "#agent/member-program.ts";
-import { comparePositions } from "#agent/rules/log-position.ts";
+import type { MemberProcess } from "#agent/machine.ts";
+import { comparePositions } from "#agent/rules/lineage.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";

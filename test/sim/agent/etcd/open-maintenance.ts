@@ -1,5 +1,5 @@
 /** The calls with which an agent makes room in its simulated member. */
-import type { Maintenance } from "#agent/upkeep/maintenance.ts";
+import type { Maintenance } from "#agent/upkeep/space-keeper.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { checkCompaction, checkDefragmentation, checkDisarm } from "../checkers/space-is-kept-safely.ts";
