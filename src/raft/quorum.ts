@@ -6,11 +6,10 @@
  * These functions run for every acknowledgement, so they do not allocate. Voters are few (etcd advises seven at most),
  * which makes counting the support for each index cheaper than sorting a copy.
  */
+import { getQuorum } from "#lib/quorum.ts";
 
 /** An election is `pending` while the missing votes could still win it. */
 export type VoteResult = "pending" | "lost" | "won";
-
-const getMajority = (voters: number): number => Math.floor(voters / 2) + 1;
 
 /**
  * Returns the largest index that a majority of `voters` has acknowledged, or 0 if there is none.
@@ -19,7 +18,7 @@ const getMajority = (voters: number): number => Math.floor(voters / 2) + 1;
  */
 export function majorityCommitted<T>(voters: readonly T[], acked: (voter: T) => number | undefined): number {
   if (voters.length === 0) return Infinity;
-  const needed = getMajority(voters.length);
+  const needed = getQuorum(voters.length);
   let committed = 0;
   for (const candidate of voters) {
     const index = acked(candidate) ?? 0;
@@ -47,7 +46,7 @@ export function jointCommitted<T>(
  */
 export function majorityVote<T>(voters: readonly T[], vote: (voter: T) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";
-  const needed = getMajority(voters.length);
+  const needed = getQuorum(voters.length);
   let granted = 0;
   let missing = 0;
   for (const voter of voters) {

@@ -1,6 +1,8 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
+
 import type { Member } from "#etcd/members/member.ts";
 import { catchRejection, formatProblem, hasCode, RefusedError } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentContext } from "../agent-context.ts";
@@ -93,7 +95,7 @@ export class NewcomerChecks {
     this.#diagnosedAtMs = this.#now();
     const voters = await this.#queryVoters(members);
     const answering = voters.filter(({ protection }) => protection?.peer !== undefined);
-    if (answering.length <= voters.length / 2) return;
+    if (!isMajority(answering.length, voters.length)) return;
     try {
       checkProtection(this.#context.machine.protection, voters);
     } catch (error) {

@@ -4,6 +4,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -186,7 +187,7 @@ export class LeaderCluster implements ShrinkingCluster {
       const reasons = errors.map(getErrorMessage).join("; ");
       const causes = errors.map(({ cause }: Error) => classifyClientFailure(cause).cause);
       const isLeaderless = causes.includes("no-leader");
-      if (2 * causes.filter((cause) => cause === "client-certificate").length > voters.length)
+      if (isMajority(causes.filter((cause) => cause === "client-certificate").length, voters.length))
         throw new EnvironmentError(
           "certificate_rejected",
           `the TLS handshake with the members failed: ${reasons}`,

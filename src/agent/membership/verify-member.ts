@@ -2,9 +2,11 @@
  * Finds and verifies the member to which a joining machine sends its password and its member changes
  * (docs/internals/replacement.md, "Trust").
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -80,7 +82,7 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   // no leader.
   const answering = listVoters({ members: agreeing }).length;
   const voters = listVoters({ members: current }).length;
-  if (answering <= voters / 2) {
+  if (!isMajority(answering, voters)) {
     const text = `only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`;
     const rejections = listFailures(views).filter(({ cause }) => cause === "peer-certificate");
     failures.unshift({ cause: "minority", text }, ...rejections);
@@ -127,8 +129,8 @@ async function findAgreedMembers(
     ({ url, list }, at) =>
       !answers.slice(0, at).some((each) => isSameMemberList(each.list, list) && isSameMember(each.url, url)),
   );
-  const winner = votes.find(
-    ({ list }) => votes.filter((each) => isSameMemberList(each.list, list)).length > votes.length / 2,
+  const winner = votes.find(({ list }) =>
+    isMajority(votes.filter((each) => isSameMemberList(each.list, list)).length, votes.length),
   );
   return (
     winner?.list ??

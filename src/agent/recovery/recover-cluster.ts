@@ -186,7 +186,7 @@ function chooseSettleMs(
         machines.some((each) => each.data?.memberId === id && counts(each)) ||
         decision.silent.some((each) => each.id === id && each.peer?.type === "member" && each.mayRun),
     );
-    return up.length > voters.length / 2;
+    return isMajority(up.length, voters.length);
   };
   if (decision.type === "healthy")
     return isMajority(decision.machine, ({ member }) => hasLeader(member))

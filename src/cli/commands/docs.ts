@@ -4,7 +4,7 @@
  */
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
-import { suggestName } from "#lib/suggest-name.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { DOCUMENTS, toPageName } from "#wire/web/documents.ts";
 import { CALLOUT_MARKER, parseOutline } from "#wire/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";

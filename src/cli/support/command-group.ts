@@ -1,7 +1,7 @@
 /** A command that only selects a subcommand, such as `quorate pki`. */
 import { UsageError } from "#lib/errors.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
-import { suggestName } from "#lib/suggest-name.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
 import { formatManual, type Manual } from "./manual.ts";
 

@@ -1,6 +1,6 @@
 /** Explains a word that is not one of quorate's commands. */
 import { UsageError } from "#lib/errors.ts";
-import { suggestName } from "#lib/suggest-name.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { CTL_COMMANDS } from "#tools/ctl/commands.ts";
 
 const START =

@@ -3,6 +3,7 @@
  * returns the reason to reject, if any. Pure. Source: etcd `server/etcdserver/server.go` (mayAddMember,
  * mayRemoveMember, mayPromoteMember, isLearnerReady), `util.go`, `api/membership/cluster.go` (IsReadyTo…).
  */
+import { getQuorum } from "#lib/quorum.ts";
 import type { Member } from "../members/member.ts";
 import type { CheckRejection } from "./rejection.ts";
 
@@ -31,9 +32,9 @@ export function checkAdd(health: ClusterHealth, isLearner: boolean): CheckReject
   const size = voters.length + 1;
   // Growing from one member to two is always allowed, because recovery depends on it.
   const isSecond = started === 1 && size === 2;
-  if (!isLearner && !isSecond && started < getQuorumSize(size)) return "notEnoughStarted";
+  if (!isLearner && !isSecond && started < getQuorum(size)) return "notEnoughStarted";
   // The new member may never start, so the healthy members must form a quorum of the larger cluster.
-  return voters.length === 1 || countHealthy(voters, health) >= getQuorumSize(size) ? undefined : "unhealthy";
+  return voters.length === 1 || countHealthy(voters, health) >= getQuorum(size) ? undefined : "unhealthy";
 }
 
 /** Checks that the remaining members keep a quorum if this one is removed. A learner can always be removed. */
@@ -41,10 +42,10 @@ export function checkRemove(health: ClusterHealth, id: bigint): CheckRejection |
   if (health.members.find((member) => member.id === id)?.isLearner === true) return undefined;
   const voters = listVoters(health.members);
   const others = voters.filter((member) => member.id !== id);
-  if (others.filter(isStarted).length < getQuorumSize(others.length)) return "notEnoughStarted";
+  if (others.filter(isStarted).length < getQuorum(others.length)) return "notEnoughStarted";
   // A disconnected member does not contribute to the current quorum.
   if (id !== health.self && health.activeSince(id) === undefined) return undefined;
-  const quorumAfter = 1 + Math.trunc((voters.length - 1) / 2);
+  const quorumAfter = getQuorum(voters.length - 1);
   return countHealthy(voters, health) - 1 < quorumAfter ? "unhealthy" : undefined;
 }
 
@@ -63,15 +64,14 @@ export function checkPromote(
   if (match < leaderMatch * LEARNER_READY) return "learnerNotReady";
   const voters = listVoters(members);
   const started = voters.filter(isStarted).length + 1;
-  return isStrict && started < getQuorumSize(voters.length + 1) ? "notEnoughStarted" : undefined;
+  return isStrict && started < getQuorum(voters.length + 1) ? "notEnoughStarted" : undefined;
 }
 
 /** Whether too few of these voting members have ever started to form a quorum. */
 export function lacksQuorum(voters: readonly Pick<Member, "name">[]): boolean {
-  return voters.filter(isStarted).length < getQuorumSize(voters.length);
+  return voters.filter(isStarted).length < getQuorum(voters.length);
 }
 
-const getQuorumSize = (size: number): number => Math.trunc(size / 2) + 1;
 const listVoters = (members: readonly Member[]): Member[] => members.filter(({ isLearner }) => !isLearner);
 /** A member has a name once it has published its attributes. */
 const isStarted = ({ name }: Pick<Member, "name">): boolean => name !== "";

@@ -15,8 +15,8 @@ import {
   readCommandLine,
   withVariables,
 } from "#lib/flags/parse.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { suggestName } from "#lib/suggest-name.ts";
 
 export const ETCD_PREFIX = "ETCD_";
 

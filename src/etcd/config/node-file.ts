@@ -10,7 +10,7 @@ import { formatProblem, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { type Flag, type FlagTable, text, type ValueType } from "#lib/flags/flags.ts";
 import { goList } from "#lib/flags/go-values.ts";
 import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
-import { suggestName } from "#lib/suggest-name.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import type { LogNote } from "./etcd-dialect.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 

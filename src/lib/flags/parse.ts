@@ -10,7 +10,6 @@ import { must, unreachable } from "../assert.ts";
 import { getErrorMessage, UsageError } from "../errors.ts";
 import { hasJoinSecret } from "../hide-secrets.ts";
 import { quoteForShell } from "../quote-for-shell.ts";
-import { suggestName } from "../suggest-name.ts";
 import {
   type Flag,
   type FlagGroups,
@@ -22,6 +21,7 @@ import {
   mergeFlagGroups,
   QUORATE_PREFIX,
 } from "./flags.ts";
+import { suggestName } from "./suggest-name.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

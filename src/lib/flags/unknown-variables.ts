@@ -4,10 +4,10 @@
  */
 
 import { formatProblem } from "../errors.ts";
-import { suggestName } from "../suggest-name.ts";
 import { type FlagGroups, listFlagVariables, QUORATE_PREFIX } from "./flags.ts";
 import type { Environment } from "./parse.ts";
 import { SECRET_VARIABLES } from "./secret-flags.ts";
+import { suggestName } from "./suggest-name.ts";
 
 /**
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and

@@ -2,9 +2,11 @@
  * Shortens the first election timeout after a start. Source: etcd `server/etcdserver/server.go` (adjustTicks). Unlike
  * in etcd, one member of a new cluster campaigns immediately.
  */
+
 import { setTimeout } from "node:timers/promises";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { FOUNDING_TERM } from "#etcd/members/founding.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
 import type { Engine } from "./engine.ts";
@@ -63,7 +65,7 @@ function isFirstOfNewCluster(
     softState.leader === NONE &&
     voters.includes(memberId) &&
     voters.every((id) => memberId <= id) &&
-    connected > voters.length / 2
+    isMajority(connected, voters.length)
   );
 }
 

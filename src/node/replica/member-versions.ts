@@ -5,6 +5,7 @@
 
 import { choosePresentedVersion } from "#etcd/cluster/presented-version.ts";
 import type { ReplicatedState } from "#etcd/cluster/replicated-state.ts";
+import { isMajority } from "#lib/quorum.ts";
 import type { Entry, NodeId } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { findLastFatalEntry } from "./fatal-entry.ts";
@@ -59,7 +60,7 @@ export class MemberVersions {
   get needsUnknownVoter(): boolean {
     const voters = this.#state.cluster.members.filter(({ isLearner }) => !isLearner);
     const known = voters.filter(({ id, name }) => name !== "" || this.peers.has(id));
-    return known.length <= voters.length / 2;
+    return !isMajority(known.length, voters.length);
   }
 
   /**

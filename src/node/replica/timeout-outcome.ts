@@ -4,6 +4,7 @@
  */
 
 import type { Member } from "#etcd/members/member.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { RequestOutcome } from "./effects.ts";
 import type { PeerConnections } from "./replica-options.ts";
@@ -41,5 +42,5 @@ function describeCause(startedAt: number, context: TimeoutContext): string {
   if (leader === NONE) return "";
   if (leader !== memberId) return wasConnected(leader) ? "" : lost;
   const connected = members.filter(({ id }) => id === memberId || wasConnected(id)).length;
-  return connected > members.length / 2 ? "" : lost;
+  return isMajority(connected, members.length) ? "" : lost;
 }

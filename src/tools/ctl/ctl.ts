@@ -1,10 +1,10 @@
 /** `quorate ctl`: finds a command, reads flags and environment variables, and reports failures. */
 
 import { type Environment, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { suggestName } from "#lib/suggest-name.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

@@ -1,6 +1,7 @@
 /** Describes the changes between two probes of a cluster. Pure. */
+
 import { plural } from "#lib/plural.ts";
-import { getQuorum } from "#wire/health/member-health.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { findLeader, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 /** Returns a line for each change of state or leader. @param founders Names of the voting members. */

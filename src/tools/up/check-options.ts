@@ -3,9 +3,9 @@
 import { inspect } from "node:util";
 import * as v from "valibot";
 import { UsageError } from "#lib/errors.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 import { isJsonObject } from "#lib/json-object.ts";
 import { defineInteger, type Schema } from "#lib/schema.ts";
-import { suggestName } from "#lib/suggest-name.ts";
 
 const ARGUMENT = v.pipe(v.string(), v.excludes("\0"));
 

@@ -7,7 +7,7 @@ import { execFile } from "node:child_process";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { requireProgram } from "#lib/files/find-program.ts";
 import { plural } from "#lib/plural.ts";
-import { getQuorum } from "#wire/health/member-health.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import type { Child } from "./child.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { dropSettings } from "./inherited-variables.ts";

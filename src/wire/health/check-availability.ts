@@ -1,11 +1,13 @@
 /** Finds out why members do not serve, and what follows from that: a lost quorum, or a vacancy. Pure. */
+
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { checkCertificate, isInvalid } from "./check-machines.ts";
 import type { ClusterFacts, MachineFacts, MemberFacts } from "./facts.ts";
 import { type Cause, createFinding, describeMachines, type Finding, findCauses } from "./finding.ts";
-import { getQuorum, type MemberHealthWord } from "./member-health.ts";
+import type { MemberHealthWord } from "./member-health.ts";
 
 export interface JudgedMember extends MemberFacts {
   /** `unknown` is for a member that may be serving, but cannot be asked. */

@@ -34,8 +34,3 @@ export function judgeMember(evidence: MemberEvidence, hasQuorum: boolean): Membe
   if (evidence.isAdvancing && !evidence.isCorrupt) return "starting";
   return hasQuorum ? "stuck" : "no-quorum";
 }
-
-/** Returns how many of these voters are a majority. */
-export function getQuorum(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}

@@ -1,5 +1,7 @@
 /** The rule that a machine never joins with less protection than its cluster has (docs/cluster/join-checks.md). Pure. */
+
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { type Protection, type ProtectionLevel, SIDES, type Side } from "./protection.ts";
 
 /** The protection of a voter or a founder, as far as it is known. */
@@ -145,7 +147,7 @@ function checkEvidence(own: Protection, members: readonly MemberProtection[], si
   const known = members.filter(
     ({ protection, plainSides }) => protection?.[side] !== undefined || plainSides?.includes(side),
   );
-  const hasMajority = known.length > members.length / 2;
+  const hasMajority = isMajority(known.length, members.length);
   if (hasMajority && known.some(({ protection }) => !protection?.allowsLess)) return;
   const silent = members.filter((each) => !known.includes(each)).map(({ name }) => name);
   const reason = hasMajority

@@ -1,4 +1,5 @@
 /** Collects the facts about a cluster from its last report and its machines' announcements, and has them judged. Pure. */
+import { isMajority } from "#lib/quorum.ts";
 import type { MachineFacts, MemberFacts } from "../health/facts.ts";
 import { type Cause, createFinding, type Finding, findCauses, formatMinute } from "../health/finding.ts";
 import { type ClusterState, judgeCluster, type Verdict } from "../health/judge-cluster.ts";
@@ -180,7 +181,7 @@ function addAnnouncement(member: MemberFacts, announcement: Announcement): Membe
 function withoutLostQuorum(members: readonly MemberFacts[]): readonly MemberFacts[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const absent = voters.filter(({ hasFailed, claim }) => hasFailed || claim === "no-leader");
-  if (absent.length * 2 < voters.length) return members;
+  if (isMajority(voters.length - absent.length, voters.length)) return members;
   return members.map((member) => (member.serves ? { ...member, serves: false, claim: "no-leader" } : member));
 }
 

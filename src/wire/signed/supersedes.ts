@@ -2,6 +2,7 @@
  * Decides which of a founder's registrations is the current one, and which may complete the token. The service and the
  * founders must agree on this. Pure.
  */
+import { isMajority } from "#lib/quorum.ts";
 import type { SignedRegistration } from "./messages.ts";
 
 type Founder = Pick<SignedRegistration, "name" | "peerUrls">;
@@ -28,5 +29,5 @@ export function supersedes(
  * because no founder can correct its address after that.
  */
 export function reachesMajority(reached: number, size: number): boolean {
-  return reached + 1 > size / 2;
+  return isMajority(reached + 1, size);
 }

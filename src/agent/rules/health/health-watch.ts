@@ -5,6 +5,7 @@
 
 import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { judgeMember, type MemberEvidence } from "#wire/health/member-health.ts";
 import {
   type Health,
@@ -120,7 +121,10 @@ export class HealthWatch {
     const unknown = members.filter((member) =>
       seen.some((each) => each.id === member.id && each.result === "answers"),
     );
-    const isMinority = countReportedVoters({ members: unknown }) <= countReportedVoters({ members }) / 2;
+    const isMinority = !isMajority(
+      countReportedVoters({ members: unknown }),
+      countReportedVoters({ members }),
+    );
     return own?.result === "no-leader" || (own?.result === "not-serving" && isMinority)
       ? { clusterId, members, isLeader: false, isOutage: true }
       : undefined;

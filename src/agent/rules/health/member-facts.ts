@@ -1,8 +1,9 @@
 /** Turns the agents' answers into the facts that `judgeCluster` needs. Pure. */
+
 import type { Problem } from "#lib/errors.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import type { ClusterFacts, MachineFacts, MemberFacts } from "#wire/health/facts.ts";
 import type { Cause } from "#wire/health/finding.ts";
-import { getQuorum } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "../lineage.ts";

@@ -1,6 +1,8 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
+
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { findJoiningLearner, formatMemberLabel, listVoters } from "./decide-join.ts";
 import type { JoinRecord } from "./join-record.ts";
 
@@ -57,12 +59,13 @@ export function decideLeave(goal: LeaveGoal, seen: Roster, isUrgent: boolean): L
   const others = listVoters(seen).filter(({ id }) => id !== member.id);
   const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(compareNames);
   const [successor] = healthy;
-  if (successor === undefined || healthy.length <= others.length / 2)
+  if (successor === undefined || !isMajority(healthy.length, others.length))
     return { type: "reject", reason: explainQuorumLoss(member, others, healthy) };
   // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
   // that promotion.
   const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
-  if (isLearnerLost && healthy.length <= (others.length + 1) / 2) return { type: "remove", member: learner };
+  if (isLearnerLost && !isMajority(healthy.length, others.length + 1))
+    return { type: "remove", member: learner };
   if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
   return { type: "remove", member };
 }
@@ -85,7 +88,7 @@ function holdForCopies(
     type: "hold",
     reason: `${cause}, so without ${formatMemberLabel(member)} only ${plural(copies, "healthy member")} would have the data`,
     // Only suggest `--force` if the others would keep a quorum, because the flag does not override that check.
-    advice: copies > others.length / 2 ? `${advice}; to leave anyway, set --force` : advice,
+    advice: isMajority(copies, others.length) ? `${advice}; to leave anyway, set --force` : advice,
   });
   if (down.length > 0)
     return hold(

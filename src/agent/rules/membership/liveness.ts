@@ -1,5 +1,7 @@
 /** Determines from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
+
 import type { Member } from "#etcd/members/member.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { isServing } from "../machine-status.ts";
 import type { Survey } from "./survey.ts";
 import type { LearnerWatch } from "./watch-learner.ts";
@@ -133,5 +135,5 @@ function findLeaderWithTraffic({ members, traffic }: Survey): bigint | undefined
   if (leader === undefined || rival !== undefined) return undefined;
   const [leaderId, { receivedBytes }] = leader;
   const heard = voters.filter(({ id }) => id === leaderId || (receivedBytes.get(id) ?? 0) > 0);
-  return heard.length > voters.length / 2 ? leaderId : undefined;
+  return isMajority(heard.length, voters.length) ? leaderId : undefined;
 }

@@ -2,7 +2,9 @@
  * Tracks whether the voters reach a learner, and whether it makes progress (docs/internals/replacement.md, "Learners").
  * Pure.
  */
+
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { hasQuotaRoom } from "#wire/health/check-space.ts";
 import type { MemberStatus } from "../machine-status.ts";
 
@@ -92,7 +94,7 @@ export function getVacancyBackoffMs(failures: number): number {
 function explainUnreached(calls: readonly VoterProbeResult[]): string | undefined {
   const failed = calls.filter(({ failure }) => failure !== undefined);
   if (calls.length === 0) return "no voter has confirmed that it reaches its peer port";
-  if (failed.length < calls.length / 2) return undefined;
+  if (isMajority(calls.length - failed.length, calls.length)) return undefined;
   return failed.map(({ voter, failure }) => `${voter} cannot reach ${failure}`).join(", ");
 }
 

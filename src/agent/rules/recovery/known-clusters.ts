@@ -1,4 +1,5 @@
 /** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
+import { isMajority } from "#lib/quorum.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toContact } from "../contact.ts";
 import {
@@ -194,7 +195,9 @@ function checkList(
   // Half is enough if the silent voters have never started, because a recovery on their side would have to declare this
   // half gone.
   const mayTie = silentVoters.every(({ name }) => name === "");
-  const isSafe = mayTie ? recording.length >= voters.length / 2 : recording.length > voters.length / 2;
+  const isSafe = mayTie
+    ? !isMajority(voters.length - recording.length, voters.length)
+    : isMajority(recording.length, voters.length);
   return { silent, decisive: isSafe ? [] : silentVoters };
 }
 

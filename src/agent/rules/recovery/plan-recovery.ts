@@ -2,8 +2,10 @@
  * Steps 3 and 4 of a recovery or a restore (docs/internals/recovery.md). The operator's command plans once, and the chosen
  * machine plans again before and after it freezes the others. Pure.
  */
+
 import type { Problem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../machine-survey.ts";
@@ -240,7 +242,7 @@ function checkHealthIsKnown(machines: readonly AnsweringMachine[]): RecoveryObst
       };
     const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
     const up = voters.filter(({ id }) => running.some((each) => each.data?.memberId === id));
-    if (member?.role !== "unknown" || up.length <= voters.length / 2) continue;
+    if (member?.role !== "unknown" || !isMajority(up.length, voters.length)) continue;
     return {
       type: "unknown-health",
       problem: `a majority of the members runs, and ${name} cannot tell whether they have a quorum: ${member.fault?.problem ?? "its member does not say"}`,

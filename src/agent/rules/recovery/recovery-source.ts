@@ -1,4 +1,5 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
+import { isMajority } from "#lib/quorum.ts";
 import { comparePositions, type LogPosition } from "../lineage.ts";
 import { type DataStatus, isKeepingUp, type ListedBackup, type MachineStatus } from "../machine-status.ts";
 import { type AnsweringMachine, listData } from "../machine-survey.ts";
@@ -73,7 +74,7 @@ export function isComplete(source: RecoverySource, all: readonly RecoverySource[
   const isRolledBack = all.some(
     ({ backup, lastEntry }) => backup !== undefined && lastEntry.index > source.lastEntry.index,
   );
-  return source.lastEntry.index > 0 && !isRolledBack && compared.length > voters.length / 2;
+  return source.lastEntry.index > 0 && !isRolledBack && isMajority(compared.length, voters.length);
 }
 
 /** Whether the log of `a` is more up to date than the log of `b`. Both must belong to the same cluster. */

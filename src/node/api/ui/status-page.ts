@@ -1,8 +1,10 @@
 /** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
+
 import { html } from "hono/html";
 import type { Member } from "#etcd/members/member.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { PeerReport } from "#node/peer/ports.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -78,7 +80,7 @@ ${pair("Member ID", formatId(node.memberId))}${pair("Cluster ID", formatId(node.
 function countVoters(node: NodePort): { total: number; reachable: number; needed: number } {
   const voters = node.members.filter(({ isLearner }) => !isLearner);
   const reachable = voters.filter(({ id }) => node.isConnected(id)).length;
-  return { total: voters.length, reachable, needed: Math.floor(voters.length / 2) + 1 };
+  return { total: voters.length, reachable, needed: getQuorum(voters.length) };
 }
 
 function summarizeHealth(node: NodePort): [tone: Tone, title: string, detail: string] {

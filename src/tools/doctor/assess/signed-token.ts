@@ -5,6 +5,7 @@ import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { isLive } from "#wire/signed/messages.ts";
 import { judgeReport, type ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { assessSize, error, type Finding, type ReportSection, toErrorFinding } from "../finding.ts";
@@ -55,7 +56,7 @@ export function assessMajority(
   const gone = peers.filter(({ connection: { type } }) =>
     ["refused", "silent", "unknownHost"].includes(type),
   );
-  if (gone.length * 2 <= peers.length) return [];
+  if (!isMajority(gone.length, peers.length)) return [];
   const remedy = hasReported
     ? "run `quorate recover`"
     : "get a new join URL with `quorate new --signed`, because the cluster has never reported";

@@ -1,7 +1,8 @@
 /** Decides whether a cluster can lose one machine for good. Pure. */
+
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { getQuorum } from "#wire/health/member-health.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { HEALING_SIZE_MIN } from "../plan.ts";
 
 /**
