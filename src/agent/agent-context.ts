@@ -3,7 +3,7 @@
 import { isExpectedError } from "#lib/errors.ts";
 import type { AskAgent, Machine } from "./machine.ts";
 import type { AgentState } from "./rules/agent-state.ts";
-import type { BackupPort, ScheduleOptions } from "./rules/backups/backup-schedule.ts";
+import type { BackupIo, ScheduleOptions } from "./rules/backups/backup-schedule.ts";
 import type { RetentionFacts } from "./rules/backups/retention.ts";
 import { type Contact, toContact } from "./rules/contact.ts";
 import type { Lineage } from "./rules/lineage.ts";
@@ -14,7 +14,7 @@ import type { TokenReader } from "./token/token-reader.ts";
 /** `MachineBackups` implements and explains these methods. */
 export interface BackupKeeper {
   run(
-    port: BackupPort,
+    port: BackupIo,
     options: Pick<ScheduleOptions, "clusterId" | "intervalMs">,
     signal: AbortSignal,
   ): Promise<void>;

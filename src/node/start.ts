@@ -163,7 +163,7 @@ class MemberLifecycle {
     this.#node = node;
     const v3Api = this.#openV3(node, tokens, registry);
     const api = new V2Api({
-      node: node.port,
+      node: node.v2,
       enableV2: config.enableV2,
       cors: config.cors,
       hostWhitelist: config.hostWhitelist,
@@ -200,7 +200,7 @@ class MemberLifecycle {
     const { v3, clientTls, maxRequestBytes, metrics } = this.#config;
     this.#v3Api = createV3Api({
       ...v3,
-      ports: node.v3,
+      operations: node.v3,
       tokens,
       clientCertAuth: clientTls.clientCertAuth,
       maxRequestBytes,
@@ -227,7 +227,7 @@ class MemberLifecycle {
 
   #openUi(node: RunningNode, v3Api: V3Api): LazyUi {
     return new LazyUi({
-      node: node.port,
+      node: node.v2,
       v3: node.v3.node,
       reports: () => node.reports.collect(),
       methods: v3Api.methods,
@@ -335,7 +335,7 @@ class MemberLifecycle {
 
   #logServing(node: RunningNode): void {
     this.#logger.info(MSG.serverListening, {
-      "local-member-id": formatId(node.port.memberId),
+      "local-member-id": formatId(node.v2.memberId),
       ...this.#getUrlFields(),
     });
     for (const address of this.#peerListeners.flatMap(({ urls }) => urls))

@@ -6,10 +6,10 @@
 import type { Member } from "#etcd/members/member.ts";
 import { applyRequest } from "#etcd/state/v2store/apply.ts";
 import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
-import { type NodePort, type RaftStatus } from "#node/api/v2/node-port.ts";
+import { type RaftStatus, type V2Node } from "#node/api/v2/v2-node.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 
-export interface OneMemberNode extends NodePort {
+export interface OneMemberNode extends V2Node {
   members: Member[];
   leader: bigint;
   alarms: string[];

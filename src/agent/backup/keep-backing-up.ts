@@ -12,7 +12,7 @@ import { getAgentFolder } from "../member/data/data-location.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
-import type { BackupPort, BackupTurn } from "../rules/backups/backup-schedule.ts";
+import type { BackupIo, BackupTurn } from "../rules/backups/backup-schedule.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import { readTokenKey } from "../token/open-token.ts";
 import { deriveBackupKeys } from "./backup-format.ts";
@@ -35,13 +35,13 @@ export async function keepBackingUp(
   identity: MemberIdentity,
   signal: AbortSignal,
 ): Promise<void> {
-  const port = new MemberBackupPort(settings, context, identity, signal);
-  await port.removeSnapshot();
+  const io = new MemberBackupIo(settings, context, identity, signal);
+  await io.removeSnapshot();
   const { intervalMs } = settings.backup;
-  await context.backups.run(port, { clusterId: formatId(identity.clusterId), intervalMs }, signal);
+  await context.backups.run(io, { clusterId: formatId(identity.clusterId), intervalMs }, signal);
 }
 
-class MemberBackupPort implements BackupPort {
+class MemberBackupIo implements BackupIo {
   readonly #settings: AgentSettings;
   readonly #context: AgentContext;
   readonly #identity: MemberIdentity;
@@ -154,7 +154,7 @@ class MemberBackupPort implements BackupPort {
   }
 }
 
-/** Converts a failure to the errors of BackupPort. */
+/** Converts a failure to the errors of BackupIo. */
 function explain(cause: unknown): unknown {
   if (hasCode(cause, "backup_failed") || hasCode(cause, "other_cluster")) return cause;
   const isTemporary =

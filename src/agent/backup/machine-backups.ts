@@ -3,7 +3,7 @@ import { RefusedError, toProblem } from "#lib/errors.ts";
 import type { AgentContext, BackupKeeper, StateStore } from "../agent-context.ts";
 import type { BackupRequest } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
-import { type BackupPort, BackupSchedule } from "../rules/backups/backup-schedule.ts";
+import { type BackupIo, BackupSchedule } from "../rules/backups/backup-schedule.ts";
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
@@ -44,7 +44,7 @@ export class MachineBackups implements BackupKeeper {
    * once.
    */
   async run(
-    port: BackupPort,
+    io: BackupIo,
     { clusterId, intervalMs }: { readonly clusterId: string; readonly intervalMs: number },
     signal: AbortSignal,
   ): Promise<void> {
@@ -63,7 +63,7 @@ export class MachineBackups implements BackupKeeper {
     };
     // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);
-    const schedule = new BackupSchedule(port, {
+    const schedule = new BackupSchedule(io, {
       clusterId,
       intervalMs,
       clock,

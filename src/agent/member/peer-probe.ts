@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { Member } from "#etcd/members/member.ts";
 import { getDowngradeEnabled, getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
-import type { KeyspaceHash } from "#node/peer/ports.ts";
+import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import { dial } from "#wire/client/dial.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";

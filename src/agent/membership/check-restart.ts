@@ -96,8 +96,8 @@ async function evaluateRestart(
     return Promise.any(allUrls.map(queryPeer)).catch(() => undefined);
   };
   const cluster = network.openCluster({ id: self.clusterId, peerUrls: allUrls });
-  const ports = { cluster, listMembers, isServing: (member: Member) => network.isServing(member), clock };
-  return withConnection(cluster, signal, () => new Restart(self, ports).decide(isDry));
+  const io = { cluster, listMembers, isServing: (member: Member) => network.isServing(member), clock };
+  return withConnection(cluster, signal, () => new Restart(self, io).decide(isDry));
 }
 
 function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string | undefined): OwnData {

@@ -47,7 +47,7 @@ export interface FoundingTokenState {
   readonly registrations: readonly SignedRegistration[];
 }
 
-export interface FoundingPorts {
+export interface FoundingIo {
   /** Implemented by `TokenReader`, which documents the errors. */
   readonly token: {
     readonly key: { readonly token: string };
@@ -101,7 +101,7 @@ export type FoundingStep =
 
 export class Founding {
   readonly #self: Founder;
-  readonly #ports: FoundingPorts;
+  readonly #io: FoundingIo;
   /** The newest descriptor so far. It is kept so that the service cannot roll it back. */
   #descriptor: FoundingTokenState["descriptor"];
   /**
@@ -113,15 +113,15 @@ export class Founding {
   #change = { state: "", atMs: 0 };
   #failures = 0;
 
-  constructor(self: Founder, ports: FoundingPorts) {
+  constructor(self: Founder, io: FoundingIo) {
     this.#self = self;
-    this.#ports = ports;
+    this.#io = io;
     this.#excluded = self.joinOnly ? "this machine may only join" : undefined;
   }
 
   /** Waits, without a time limit, until this machine may found the cluster or knows which one to join. @throws RefusedError */
   async begin(): Promise<FoundingResult> {
-    const { clock, logger, mark } = this.#ports;
+    const { clock, logger, mark } = this.#io;
     const wait = createWaitLog(logger, clock.now);
     for (;;) {
       try {
@@ -144,7 +144,7 @@ export class Founding {
    */
   async previewStep(): Promise<FoundingStep> {
     try {
-      return await this.#decide(await this.#ports.token.read());
+      return await this.#decide(await this.#io.token.read());
     } catch (error) {
       if (!hasCode(error, "token_unknown")) throw error;
       return { type: "wait", reason: toWaitReason(error) };
@@ -155,7 +155,7 @@ export class Founding {
     const state = await this.#readOrRestore();
     const step = await this.#decide(state);
     if (step.type !== "register") return step;
-    const calls = await this.#ports.checks.beforeRegistration(this.#listOthers(state.registrations));
+    const calls = await this.#io.checks.beforeRegistration(this.#listOthers(state.registrations));
     // The checks take time, so read the token again: other founders may have registered meanwhile.
     const current = await this.#readOrRestore();
     const next = await this.#decide(current);
@@ -173,9 +173,9 @@ export class Founding {
     this.#remember(state);
     this.#yieldToCopy(state);
     const descriptor = this.#descriptor;
-    const { report } = this.#ports.token;
+    const { report } = this.#io.token;
     const { registrations } = state;
-    const nonce = this.#ports.mark.read();
+    const nonce = this.#io.mark.read();
     const own = registrations.find((each) => each.nonce === nonce);
     const isListed = own !== undefined && isSameFounder(own, this.#self);
     if (isListed) this.#registeredAt = own.time;
@@ -198,9 +198,9 @@ export class Founding {
     if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
       return { type: "wait", reason: `${count}: ${formatNames(registrations)}` };
     // If a founder already runs, then either the token was completed just now or the service has lost registrations.
-    if ((await this.#ports.probe.readViews(listFounderUrls(registrations))).length > 0)
+    if ((await this.#io.probe.readViews(listFounderUrls(registrations))).length > 0)
       return toWaitForReport(`only ${count}, but one of them already runs`);
-    this.#ports.token.checkClock();
+    this.#io.token.checkClock();
     if (outside !== undefined) throw this.#createWindowError(descriptor, outside, count);
     const others = this.#listOthers(registrations);
     for (const other of others) checkDistinct(this.#self, other);
@@ -216,7 +216,7 @@ export class Founding {
     descriptor: Descriptor,
     { registrations }: FoundingTokenState,
   ): Promise<InitialCluster | string> {
-    const token = deriveFoundingToken(this.#ports.token.key.token, registrations);
+    const token = deriveFoundingToken(this.#io.token.key.token, registrations);
     const names = registrations.map(({ name }) => name);
     const urls = listFounderUrls(registrations);
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
@@ -224,17 +224,17 @@ export class Founding {
     if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
       return "the discovery service lists one machine twice";
     const others = registrations.filter((each) => !isSameFounder(each, this.#self));
-    const calls = await this.#ports.checks.beforeStart(others);
+    const calls = await this.#io.checks.beforeStart(others);
     const cluster = buildInitialCluster(registrations.map(toMemberValue), token);
     const clusterId = foundCluster(cluster.members, token).id;
     const own = computeMemberId(this.#self.peerUrls, token);
-    const { report } = this.#ports.token;
+    const { report } = this.#io.token;
     const reported = report === undefined ? [] : [report];
-    const probed = await this.#ports.probe.readViews([
+    const probed = await this.#io.probe.readViews([
       ...new Set([...urls, ...reported.flatMap(({ members }) => listFounderUrls(members))]),
     ]);
     // Other parts of the agent read the token too, so a report may have arrived during the probe.
-    const latest = this.#ports.token.report;
+    const latest = this.#io.token.report;
     for (const view of latest === undefined ? probed : [toPeerView(latest), ...probed]) {
       if (view.clusterId !== clusterId)
         return `a founder runs in another cluster, ${formatId(view.clusterId)}`;
@@ -259,14 +259,14 @@ export class Founding {
    * always counts as another founder's, so that two running machines do not keep replacing each other.
    */
   #listOthers(registrations: readonly SignedRegistration[]): readonly SignedRegistration[] {
-    const nonce = this.#ports.mark.read();
+    const nonce = this.#io.mark.read();
     return registrations.filter(
       (each) => each.time > this.#registeredAt || (each.nonce !== nonce && !isSameFounder(each, this.#self)),
     );
   }
 
   #register(registrations: readonly SignedRegistration[], reached: number): Promise<FoundingTokenState> {
-    const { mark, token, clock } = this.#ports;
+    const { mark, token, clock } = this.#io;
     const { name, peerUrls, agentPort, protection } = this.#self;
     const nonce = mark.read() ?? mark.create();
     const earlier = registrations.filter((each) => supersedes(each, { name, peerUrls, nonce, time: 0 }));
@@ -293,7 +293,7 @@ export class Founding {
    * one.
    */
   #yieldToCopy({ registrations }: FoundingTokenState): void {
-    const { mark } = this.#ports;
+    const { mark } = this.#io;
     const nonce = mark.read();
     const own = registrations.find((each) => each.nonce === nonce);
     if (own !== undefined && own.time > this.#registeredAt && !isSameFounder(own, this.#self)) mark.remove();
@@ -304,7 +304,7 @@ export class Founding {
    * can do that.
    */
   async #readOrRestore(): Promise<FoundingTokenState> {
-    const { token } = this.#ports;
+    const { token } = this.#io;
     const descriptor = this.#descriptor;
     try {
       return await token.read();
@@ -320,19 +320,19 @@ export class Founding {
       this.#descriptor = descriptor;
     const state = formatNames(registrations);
     if (state !== this.#change.state || this.#change.atMs === 0)
-      this.#change = { state, atMs: this.#ports.clock.now() };
+      this.#change = { state, atMs: this.#io.clock.now() };
   }
 
   /** Returns why this machine's clock is outside the founding window, or undefined if it is inside. */
   #checkWindow({ time, foundUntil }: Descriptor): string | undefined {
-    const date = this.#ports.clock.date();
+    const date = this.#io.clock.date();
     if (date > foundUntil) return `the token's founding window ended at ${formatIsoTime(foundUntil)}`;
     if (date >= time - CLOCK_SKEW_MAX_MS) return undefined;
     return `this machine's clock is before the token's creation at ${formatIsoTime(time)}`;
   }
 
   #createWindowError({ time }: Descriptor, outside: string, count: string): RefusedError {
-    if (this.#ports.clock.date() < time)
+    if (this.#io.clock.date() < time)
       return new RefusedError("wrong_clock", `${outside}; correct the wrong clock, and try again`);
     return new RefusedError(
       "founding_ended",
@@ -343,7 +343,7 @@ export class Founding {
   }
 
   #getPauseMs(): number {
-    const { clock, token } = this.#ports;
+    const { clock, token } = this.#io;
     const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
     if (this.#failures > 0) return Math.max(askedMs, computeBackoffMs(this.#failures, RETRY));
     return Math.min(POLL.maxMs, Math.max(POLL.minMs, (clock.now() - this.#change.atMs) / POLL.quietPerPause));

@@ -7,7 +7,7 @@ import type { Contact } from "../rules/contact.ts";
 import { checkFounderVersions, type ProgramVersion } from "../rules/membership/check-version.ts";
 import type { JoinLogger } from "../rules/wait-log.ts";
 import { callAgent, checkReachable } from "./call-back.ts";
-import { type FounderCalls, Founding, type FoundingPorts } from "./founding.ts";
+import { type FounderCalls, Founding, type FoundingIo } from "./founding.ts";
 import { checkLocalMachine, checkNoProxy, tryProgram } from "./newcomer-checks.ts";
 
 /** @throws RefusedError or EnvironmentError for unusable settings. */
@@ -16,7 +16,7 @@ export function openFounding(context: AgentContext, logger: JoinLogger, signal: 
   const { contact, policy, protection, disk } = machine;
   checkMemberName(contact.name);
   // Make the requests abortable, so that a slow service does not delay a freeze or a stop.
-  const abortable: FoundingPorts["token"] = {
+  const abortable: FoundingIo["token"] = {
     key: token.key,
     get report() {
       return token.report;

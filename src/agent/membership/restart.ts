@@ -23,7 +23,7 @@ const SURVEY_RETRY_MS = 3000;
  */
 const LOCK_WAIT_MS = 2 * LOCK_TTL_SECONDS * 1000;
 
-export interface RestartPorts {
+export interface RestartIo {
   readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
   /**
    * Returns the member list of the first peer of that cluster that responds. This needs no quorum and no login, so it
@@ -37,11 +37,11 @@ export interface RestartPorts {
 
 export class Restart {
   readonly #self: ReturningMachine;
-  readonly #ports: RestartPorts;
+  readonly #io: RestartIo;
 
-  constructor(self: ReturningMachine, ports: RestartPorts) {
+  constructor(self: ReturningMachine, io: RestartIo) {
     this.#self = self;
-    this.#ports = ports;
+    this.#io = io;
   }
 
   /**
@@ -51,7 +51,7 @@ export class Restart {
    */
   async decide(isDry = false): Promise<RestartDecision> {
     const self = this.#self;
-    const { listMembers, isServing } = this.#ports;
+    const { listMembers, isServing } = this.#io;
     const { data } = self;
     if (data.type === "damaged") return this.#decideBySurvey(await this.#observe(), data.nodeId);
     const members = await listMembers(data.clusterId);
@@ -75,7 +75,7 @@ export class Restart {
 
   async #decideBySurvey(seen: Observation | undefined, nodeId: bigint | undefined): Promise<RestartDecision> {
     const isRemoved = nodeId !== undefined && seen?.members.every(({ id }) => id !== nodeId) === true;
-    const hasLeft = isRemoved && (await this.#ports.cluster.hasLeft(nodeId));
+    const hasLeft = isRemoved && (await this.#io.cluster.hasLeft(nodeId));
     return decideRestart({ ...this.#self, hasLeft }, seen);
   }
 
@@ -85,14 +85,14 @@ export class Restart {
    */
   async #decideAtNewAddress(lock: JoinLock | undefined): Promise<RestartDecision> {
     const before = await this.#observe();
-    await this.#ports.clock.sleep(POLL_MS);
+    await this.#io.clock.sleep(POLL_MS);
     const decision = decideRestart(this.#self, (await this.#observe(before)) ?? before);
     if (decision.type !== "start") await lock?.release();
     return decision;
   }
 
   async #acquireLock(): Promise<JoinLock | undefined> {
-    const { clock, cluster } = this.#ports;
+    const { clock, cluster } = this.#io;
     for (const untilMs = clock.now() + LOCK_WAIT_MS; clock.now() < untilMs; await clock.sleep(POLL_MS)) {
       const lock = await cluster.tryLock().catch(ignoreUnavailable);
       if (lock !== undefined) return lock || undefined;
@@ -101,7 +101,7 @@ export class Restart {
   }
 
   async #observe(previous?: Observation): Promise<Observation | undefined> {
-    const { clock, cluster } = this.#ports;
+    const { clock, cluster } = this.#io;
     const { data } = this.#self;
     for (const untilMs = clock.now() + SURVEY_RETRY_MS; ; await clock.sleep(POLL_MS)) {
       const startMs = clock.now();

@@ -47,7 +47,7 @@ export interface MemberList {
 }
 
 /** The simulator implements these too. The calls throw the errors of `RunningCluster`. */
-export interface MovePorts {
+export interface MoveIo {
   /**
    * Connects to this machine's member, or else to a verified one.
    * @param isCutOff Whether this machine's member has no leader, and so must not be used.
@@ -67,7 +67,7 @@ export interface MovePorts {
 /** Keeps the member's peer URLs current. It takes no lock, because it does not change the quorum. */
 export class PeerUrlKeeper {
   readonly #context: AgentContext;
-  readonly #ports: MovePorts;
+  readonly #io: MoveIo;
   readonly #location: ClusterLocation;
   readonly #self: MemberUrls;
   readonly #signal: AbortSignal;
@@ -80,12 +80,12 @@ export class PeerUrlKeeper {
   /** @param own This member's entry in its own member list. */
   constructor(
     context: AgentContext,
-    ports: MovePorts,
+    io: MoveIo,
     { location, own }: { readonly location: ClusterLocation; readonly own: Member },
     signal: AbortSignal,
   ) {
     this.#context = context;
-    this.#ports = ports;
+    this.#io = io;
     this.#location = location;
     this.#self = { id: own.id, peerUrls: context.machine.contact.peerUrls };
     this.#isDue = hasMoved(own, this.#self);
@@ -117,7 +117,7 @@ export class PeerUrlKeeper {
       const peerUrls = [...introducedUrls, ...this.#location.peerUrls, ...listMemberPeerUrls(listed)];
       try {
         if (this.#isDue || isCutOff || !this.#wasInPlace)
-          await this.#ports.withMemberList({ peerUrls, isCutOff }, (list) => this.#update(list));
+          await this.#io.withMemberList({ peerUrls, isCutOff }, (list) => this.#update(list));
       } catch (error) {
         if (error instanceof RefusedError && !this.#isDue) return;
         if (!(error instanceof EnvironmentError)) throw error;
@@ -146,7 +146,7 @@ export class PeerUrlKeeper {
     if (this.#isDue && decision.type !== "stay") {
       if (decision.type === "reject") throw new RefusedError("member_moved", decision.reason);
       if (decision.type === "wait") throw new EnvironmentError("member_moved", decision.reason);
-      await this.#ports.checkNewUrls();
+      await this.#io.checkNewUrls();
       if (decision.type === "park") {
         const { holder, to } = decision;
         await this.#checkOwnership(holder, members);
@@ -181,8 +181,7 @@ export class PeerUrlKeeper {
     const answers = results.filter((result) => result !== undefined);
     const doubts = answers.flatMap(({ agentFailure }) => agentFailure ?? []);
     if (answers.length === 0) doubts.push("no agent answers");
-    if (!peerUrls.every((url) => this.#ports.listensOn(url)))
-      doubts.push("this member listens on another port");
+    if (!peerUrls.every((url) => this.#io.listensOn(url))) doubts.push("this member listens on another port");
     if (doubts.length === 0) return;
     throw new EnvironmentError(
       "member_moved",
@@ -212,7 +211,7 @@ export class PeerUrlKeeper {
         member: formatId(to.id),
         at: to.peerUrls,
       });
-      void this.#ports
+      void this.#io
         .relay({ clusterId: this.#location.id, from: this.#self, to })
         .catch((error: unknown) => logger.debug("a relay has ended", { error }))
         .finally(() => this.#relayed.delete(to.id));
@@ -231,7 +230,7 @@ export function updatePeerUrls(
   const access = openClusterAccess(member, credentials);
   const probe = new PeerProbe(access, signal, context.askAgent);
   const search = { clusterId: location.id, leaderId: undefined, failedId: undefined, access, probe };
-  const ports: MovePorts = {
+  const io: MoveIo = {
     async withMemberList({ peerUrls, isCutOff }, work) {
       const clientUrls = isCutOff ? [] : member.advertiseClientUrls;
       const connection = await connect({ ...search, peerUrls }, clientUrls, own.id, signal);
@@ -243,7 +242,7 @@ export function updatePeerUrls(
     listensOn: (url) => member.listenPeerUrls.some(({ port }) => port === parseDialTarget(url)?.port),
     relay: (route) => relayMessages(route, access, signal),
   };
-  return new PeerUrlKeeper(context, ports, { location, own }, signal).run();
+  return new PeerUrlKeeper(context, io, { location, own }, signal).run();
 }
 
 function openMemberList(connection: MemberConnection): MemberList {

@@ -28,7 +28,7 @@ const STEPS: Readonly<Record<AttemptStep, string>> = {
   build: "is building the new cluster",
 };
 
-export interface FollowPorts {
+export interface FollowIo {
   readonly network: AgentNetwork;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -37,13 +37,13 @@ export interface FollowPorts {
 
 /** Resolves once the attempt has committed. @throws RefusedError not_recovered, EnvironmentError timeout */
 export async function followAttempt(
-  ports: FollowPorts,
+  io: FollowIo,
   chosen: AnsweringMachine,
   attempt: Pick<Attempt, "id" | "clusterId">,
 ): Promise<void> {
-  const show = printOnce(ports);
-  for (; ; await ports.clock.sleep(POLL_MS)) {
-    const { aborted, lineage, driving } = await pollStatus(ports, chosen);
+  const show = printOnce(io);
+  for (; ; await io.clock.sleep(POLL_MS)) {
+    const { aborted, lineage, driving } = await pollStatus(io, chosen);
     if (lineage?.clusterId === attempt.clusterId) return;
     const abort = aborted.find(({ id }) => id === attempt.id);
     if (abort !== undefined)
@@ -64,20 +64,20 @@ export async function followAttempt(
  * @throws RefusedError not_recovered, EnvironmentError timeout
  */
 export async function followGrowth(
-  ports: FollowPorts,
+  io: FollowIo,
   first: AnsweringMachine,
   machines: readonly AnsweringMachine[],
   missing: readonly string[],
 ): Promise<void> {
-  const { clock, print } = ports;
-  const show = printOnce(ports);
-  const showReasons = printOnce(ports);
+  const { clock, print } = io;
+  const show = printOnce(io);
+  const showReasons = printOnce(io);
   let progress = { count: 0, atMs: clock.now() };
   let advancedAtMs = progress.atMs;
   /** The most that each awaited machine has received, so that a transfer that keeps starting over is no progress. */
   const receivedBytes = new Map<string, number>();
   for (; ; await clock.sleep(POLL_MS)) {
-    const { member, activity, failure, lineage, size = 0 } = await pollStatus(ports, first);
+    const { member, activity, failure, lineage, size = 0 } = await pollStatus(io, first);
     // A member that has failed only once, for example because it was killed, is about to start again.
     if (activity.type === "failed" && failure?.attempts !== 1)
       throw new RefusedError(
@@ -114,7 +114,7 @@ export async function followGrowth(
       return;
     }
     if (clock.now() - progress.atMs < EXPLAIN_MS) continue;
-    const absences = await Promise.all(awaited.map((machine) => explainAbsence(ports, machine)));
+    const absences = await Promise.all(awaited.map((machine) => explainAbsence(io, machine)));
     const reasons = absences.map(({ name, reason }) => `${name} (${reason})`);
     showReasons(`Waiting for ${reasons.join(", ")}`);
     // Starting on a large database and sending it to a learner can both take longer than any fixed limit.
@@ -137,7 +137,7 @@ export async function followGrowth(
 
 /** Asks a machine why it has not joined, and how much of the database it has. */
 async function explainAbsence(
-  { network, signal }: FollowPorts,
+  { network, signal }: FollowIo,
   { name, address }: AnsweringMachine,
 ): Promise<{ name: string; address: string; reason: string; bytes: number }> {
   try {
@@ -152,7 +152,7 @@ async function explainAbsence(
 }
 
 async function pollStatus(
-  { network, clock, signal }: FollowPorts,
+  { network, clock, signal }: FollowIo,
   { name, address }: AnsweringMachine,
 ): Promise<MachineStatus> {
   for (const untilMs = clock.now() + SILENCE_MS; ; await clock.sleep(POLL_MS)) {
@@ -173,7 +173,7 @@ async function pollStatus(
   }
 }
 
-function printOnce({ print }: FollowPorts): (line: string) => void {
+function printOnce({ print }: FollowIo): (line: string) => void {
   let last = "";
   return (line) => {
     if (line !== last) print(line);

@@ -2,9 +2,11 @@
  * The operator's part in `quorate recover` and `quorate restore` (docs/internals/recovery.md): it finds and asks the
  * machines, shows the plan, hands it to the chosen machine, and watches. It stores nothing. The simulator runs it too.
  */
+
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { findMachines, type MachineHints } from "../api/find-machines.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
@@ -19,14 +21,14 @@ import {
   formatExactCommand,
   type RecoveryRequest,
 } from "../rules/recovery/recovery-request.ts";
-import { type FollowPorts, followAttempt, followGrowth } from "./follow-attempt.ts";
+import { type FollowIo, followAttempt, followGrowth } from "./follow-attempt.ts";
 import { formatPlan, formatSources, joinNames, listPlanWarnings } from "./format-plan.ts";
 
 const POLL_MS = 500;
 const LOST_TOKEN_ADVICE =
   "check the join URL; if the service has lost the token, add --size to create it again, or name the machines with --machine";
 
-export interface RecoveryPorts extends FollowPorts {
+export interface RecoveryIo extends FollowIo {
   readonly readHints: () => Promise<MachineHints>;
   /** The local socket, and `--machine`. */
   readonly addresses: readonly string[];
@@ -53,12 +55,9 @@ export class RecoveryBlockedError extends RefusedError {
 }
 
 /** Resolves once the cluster serves. @throws RefusedError not_recovered, EnvironmentError timeout, or the signal's reason. */
-export async function recoverCluster(
-  ports: RecoveryPorts,
-  wanted: Omit<RecoveryRequest, "report">,
-): Promise<void> {
-  const { print, clock } = ports;
-  const { decision, survey, request, hints } = await planWhenSettled(ports, wanted);
+export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryRequest, "report">): Promise<void> {
+  const { print, clock } = io;
+  const { decision, survey, request, hints } = await planWhenSettled(io, wanted);
   const { machines } = survey;
   const missing = decision.silent.map(({ label }) => label);
   const typedCommand = formatCommand(request);
@@ -67,13 +66,13 @@ export async function recoverCluster(
     attempt: Pick<Attempt, "id" | "clusterId" | "command">,
   ): Promise<void> => {
     try {
-      await followAttempt(ports, chosen, attempt);
-      await followGrowth(ports, chosen, machines, missing);
+      await followAttempt(io, chosen, attempt);
+      await followGrowth(io, chosen, machines, missing);
     } catch (error) {
       throw attempt.command === typedCommand ? error : adviseExactCommand(error, attempt.command);
     }
   };
-  if (decision.type === "healthy") return reportHealthy(ports, decision.machine, machines);
+  if (decision.type === "healthy") return reportHealthy(io, decision.machine, machines);
   if (decision.type === "under-way") {
     const { attempt } = decision;
     const running = `${attempt.chosen.name} is already running \`quorate ${attempt.command}\``;
@@ -84,7 +83,7 @@ export async function recoverCluster(
       machines.find(({ driving }) => driving?.id === attempt.id),
       () => "an attempt under way has a driver",
     );
-    ports.onHandover(chosen.name);
+    io.onHandover(chosen.name);
     return follow(chosen, attempt);
   }
 
@@ -97,20 +96,20 @@ export async function recoverCluster(
   const printBlock = (lines: readonly string[]): void => {
     if (lines.length > 0) for (const line of [...lines, ""]) print(line);
   };
-  printBlock(formatSources(decision, survey, ports.addresses, clock.date()));
+  printBlock(formatSources(decision, survey, io.addresses, clock.date()));
   printBlock(warnings.map((warning) => `Warning: ${warning}`));
   if (decision.type === "no-answer" && hasCode(hints.error, "token_unknown"))
     throw new RecoveryBlockedError(decision, decision.problem, LOST_TOKEN_ADVICE);
   if (decision.type !== "plan") throw new RecoveryBlockedError(decision, decision.problem, decision.advice);
   printBlock(formatPlan(decision, request, clock.date()));
 
-  const gone = await confirmGone(ports, decision, request);
-  await ports.confirmPlan(decision);
+  const gone = await confirmGone(io, decision, request);
+  await io.confirmPlan(decision);
   const chosen = decision.source.machine;
-  const order = createOrder(ports.attemptId, decision, survey, { ...request, gone });
-  ports.onHandover(chosen.name);
+  const order = createOrder(io.attemptId, decision, survey, { ...request, gone });
+  io.onHandover(chosen.name);
   try {
-    await ports.network.connect(chosen.address, ports.signal).recover(order);
+    await io.network.connect(chosen.address, io.signal).recover(order);
   } catch (error) {
     if (!isExpectedError(error)) throw error;
     // If there was no response, the order may still have arrived. Go on, because the machine's status will show whether
@@ -136,10 +135,10 @@ function adviseExactCommand(cause: unknown, command: string): unknown {
   return new Kind(cause.code, cause.problem, { advice, cause });
 }
 
-async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryRequest, "report">) {
-  const { network, addresses, clock, signal } = ports;
+async function planWhenSettled(io: RecoveryIo, wanted: Omit<RecoveryRequest, "report">) {
+  const { network, addresses, clock, signal } = io;
   for (const sinceMs = clock.now(); ; await clock.sleep(POLL_MS)) {
-    const hints = await ports.readHints();
+    const hints = await io.readHints();
     const query = { origin: wanted.origin, reusesListing: false };
     const survey = await findMachines({
       network,
@@ -161,7 +160,7 @@ async function planWhenSettled(ports: RecoveryPorts, wanted: Omit<RecoveryReques
       },
     };
     const decision = planRecovery(survey, request);
-    if (clock.now() - sinceMs >= chooseSettleMs(decision, survey, request, ports.waitMs))
+    if (clock.now() - sinceMs >= chooseSettleMs(decision, survey, request, io.waitMs))
       return { decision, survey, request, hints };
   }
 }
@@ -176,7 +175,7 @@ function chooseSettleMs(
   { time, from }: RecoveryRequest,
   waitMs: number,
 ): number {
-  const isMajority = (
+  const hasMajority = (
     { data }: AnsweringMachine,
     counts: (machine: AnsweringMachine) => boolean,
   ): boolean => {
@@ -189,7 +188,7 @@ function chooseSettleMs(
     return isMajority(up.length, voters.length);
   };
   if (decision.type === "healthy")
-    return isMajority(decision.machine, ({ member }) => hasLeader(member))
+    return hasMajority(decision.machine, ({ member }) => hasLeader(member))
       ? 0
       : Math.max(waitMs, ELECTION_MS);
   // Machines that have just started need a moment to announce themselves.
@@ -198,22 +197,22 @@ function chooseSettleMs(
   if (decision.type !== "plan" || time !== undefined || from !== undefined) return 0;
   const mayVote = (machine: AnsweringMachine): boolean =>
     (machine.member !== undefined || machine.activity.type === "starting") && !isAtNewAddress(machine);
-  return isMajority(decision.source.machine, mayVote) ? ELECTION_MS : 0;
+  return hasMajority(decision.source.machine, mayVote) ? ELECTION_MS : 0;
 }
 
 async function reportHealthy(
-  ports: RecoveryPorts,
+  io: RecoveryIo,
   machine: AnsweringMachine,
   machines: readonly AnsweringMachine[],
 ): Promise<void> {
   const { name, data, lineage, size = 0 } = machine;
-  ports.print(
+  io.print(
     `Nothing to recover: ${name} has a quorum in cluster ${data?.clusterId}. See \`quorate status\`, or go back to a backup with \`quorate restore\`.`,
   );
   const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
   // An earlier command may have been interrupted while the machines were joining.
   if (lineage?.clusterId === data?.clusterId && voters.length < size)
-    await followGrowth(ports, machine, machines, []);
+    await followGrowth(io, machine, machines, []);
 }
 
 /**
@@ -221,7 +220,7 @@ async function reportHealthy(
  * skips this, because only the operator can know that a silent machine is switched off.
  */
 async function confirmGone(
-  ports: RecoveryPorts,
+  io: RecoveryIo,
   plan: FullPlan,
   request: RecoveryRequest,
 ): Promise<readonly string[]> {
@@ -232,7 +231,7 @@ async function confirmGone(
   );
   const complete = [...declared, ...names].toSorted();
   for (const member of plan.unconfirmed) {
-    if (await ports.confirmGone(member)) continue;
+    if (await io.confirmGone(member)) continue;
     throw new RecoveryBlockedError(
       plan,
       `${joinNames(names)} did not answer, and could go on as a second cluster`,

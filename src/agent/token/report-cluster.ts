@@ -12,10 +12,10 @@ import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { SignedTokenSettings } from "#wire/signed/messages.ts";
 import { decideTakeover, type Lineage } from "../rules/lineage.ts";
 import type { ReportMemory } from "./report-memory.ts";
-import type { TokenPort } from "./token-reader.ts";
+import type { SignedTokenCalls } from "./token-reader.ts";
 
 export interface Reporter {
-  readonly token: Pick<TokenPort, "key" | "read" | "post" | "checkClock"> & {
+  readonly token: Pick<SignedTokenCalls, "key" | "read" | "post" | "checkClock"> & {
     readonly retryAfterMs?: number;
   };
   /** Reads the cluster's members, always through the same member. */

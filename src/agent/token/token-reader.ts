@@ -14,13 +14,13 @@ import type { ReportMemory } from "./report-memory.ts";
 /** A longer Retry-After is shortened, so that a wrong one cannot cut the machine off. */
 const PAUSE_MS_MAX = 300_000;
 
-export type TokenPort = Pick<
+export type SignedTokenCalls = Pick<
   SignedToken<Pick<TokenKey, "token" | "sign">>,
   "key" | "read" | "post" | "checkClock" | "retryAfterMs"
 >;
 
 /** It can stand in for a `SignedToken`, and has the same errors. */
-export class TokenReader implements TokenPort {
+export class TokenReader implements SignedTokenCalls {
   /** The token. With a damaged join URL it is the one that the machine remembers, or else empty. */
   readonly name: string;
   readonly memory: ReportMemory;
@@ -31,9 +31,9 @@ export class TokenReader implements TokenPort {
   readonly previous: TokenReader | undefined;
   /** Called after each response. */
   onChange: () => void = () => undefined;
-  readonly #open: () => TokenPort;
+  readonly #open: () => SignedTokenCalls;
   readonly #now: () => number;
-  #opened: TokenPort | undefined;
+  #opened: SignedTokenCalls | undefined;
   #reading: Promise<VerifiedState> | undefined;
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #shown: VerifiedState | undefined;
@@ -44,7 +44,7 @@ export class TokenReader implements TokenPort {
    */
   constructor(
     name: string,
-    open: () => TokenPort,
+    open: () => SignedTokenCalls,
     memory: ReportMemory,
     now: () => number,
     previous?: TokenReader,
@@ -74,7 +74,7 @@ export class TokenReader implements TokenPort {
     return (this.report ?? this.#shown?.descriptor)?.size;
   }
 
-  get key(): TokenPort["key"] {
+  get key(): SignedTokenCalls["key"] {
     return this.#token.key;
   }
 
@@ -109,7 +109,7 @@ export class TokenReader implements TokenPort {
     }
   }
 
-  post(message: Parameters<TokenPort["post"]>[0]): Promise<VerifiedState> {
+  post(message: Parameters<SignedTokenCalls["post"]>[0]): Promise<VerifiedState> {
     return this.#request(() => this.#token.post(message));
   }
 
@@ -117,7 +117,7 @@ export class TokenReader implements TokenPort {
     this.#token.checkClock();
   }
 
-  get #token(): TokenPort {
+  get #token(): SignedTokenCalls {
     this.#opened ??= this.#open();
     return this.#opened;
   }

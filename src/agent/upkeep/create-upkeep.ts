@@ -20,7 +20,7 @@ import { EtcdCluster } from "../membership/etcd-cluster.ts";
 import { withClusterErrors } from "../membership/member-link.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
 import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-access-failure.ts";
-import { runUpkeep, type UpkeepPorts } from "./run-upkeep.ts";
+import { runUpkeep, type UpkeepIo } from "./run-upkeep.ts";
 import type { Maintenance } from "./space-keeper.ts";
 
 type KeepBackingUp = (
@@ -34,7 +34,7 @@ type KeepBackingUp = (
 export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBackingUp): Upkeep {
   return (context, signal) => {
     setMaxListeners(0, signal);
-    const ports: UpkeepPorts = {
+    const io: UpkeepIo = {
       readCluster: createClusterReader(settings, signal),
       updatePeerUrls: (location, own) => updatePeerUrls(settings, context, location, own, signal),
       checkHealing: (location) => checkHealing(settings, context.askAgent, location, signal),
@@ -42,7 +42,7 @@ export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBacking
       openMaintenance: (identity) => openMaintenance(settings, identity, signal),
       random: Math.random,
     };
-    return runUpkeep(context, ports, signal);
+    return runUpkeep(context, io, signal);
   };
 }
 
@@ -50,7 +50,7 @@ export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBacking
  * Returns a function that reads the cluster from the local member. It reuses one connection until a call fails or the
  * signal aborts.
  */
-function createClusterReader(settings: AgentSettings, signal: AbortSignal): UpkeepPorts["readCluster"] {
+function createClusterReader(settings: AgentSettings, signal: AbortSignal): UpkeepIo["readCluster"] {
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
   signal.addEventListener("abort", () => connection?.close(), { once: true });
@@ -78,9 +78,8 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
 }
 
 /**
- * Performs a newcomer's first steps on a machine that is already a member, to reveal wrong settings long before a
- * member dies.
- * Checks that a new machine with these settings could replace a member. It changes nothing.
+ * Checks that a new machine with these settings could replace a member, to reveal wrong settings long before a member
+ * dies. It changes nothing.
  * @throws the EnvironmentError or RefusedError that would stop a newcomer.
  */
 export async function checkHealing(

@@ -1,6 +1,6 @@
 /**
  * The background tasks of a running member: its promotion, its database space, and the cluster's reports and backups.
- * All time and I/O come from the context and the ports, so the simulator runs this code unchanged.
+ * All time and I/O come from the context and `UpkeepIo`, so the simulator runs this code unchanged.
  */
 import type { ObservedCluster } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
@@ -42,7 +42,7 @@ const NO_MEMBER_LIST: Problem = {
 };
 
 /** Each call ends when the upkeep's signal aborts. A call that throws is retried. */
-export interface UpkeepPorts {
+export interface UpkeepIo {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
   readCluster(identity: MemberIdentity): Promise<ObservedCluster>;
   /** Keeps the member listed with this machine's peer URLs. */
@@ -68,28 +68,28 @@ interface ListedMember {
 }
 
 /** Runs until the signal aborts, and then clears its faults. Never rejects, because the member must keep running. */
-export function runUpkeep(context: AgentContext, ports: UpkeepPorts, signal: AbortSignal): Promise<void> {
-  return new UpkeepRun(context, ports, signal).run();
+export function runUpkeep(context: AgentContext, io: UpkeepIo, signal: AbortSignal): Promise<void> {
+  return new UpkeepRun(context, io, signal).run();
 }
 
 class UpkeepRun {
   readonly #context: AgentContext;
-  readonly #ports: UpkeepPorts;
+  readonly #io: UpkeepIo;
   readonly #signal: AbortSignal;
   readonly #clock: Clock;
   #healingFault: Problem | undefined;
   #urlUpdate: Promise<void> | undefined;
 
-  constructor(context: AgentContext, ports: UpkeepPorts, signal: AbortSignal) {
+  constructor(context: AgentContext, io: UpkeepIo, signal: AbortSignal) {
     this.#context = context;
-    this.#ports = ports;
+    this.#io = io;
     this.#signal = signal;
     this.#clock = context.machine.clock(signal);
   }
 
   async run(): Promise<void> {
     if (this.#signal.aborted) return;
-    const ports = this.#ports;
+    const io = this.#io;
     const { token, machine } = this.#context;
     const stopped = new Promise((resolve) => this.#signal.addEventListener("abort", resolve, { once: true }));
     await this.#retry("check whether this member votes", async () => {
@@ -112,7 +112,7 @@ class UpkeepRun {
         this.#updatePeerUrls(started),
         this.#retry("check that a member could be replaced", () => this.#watchHealing(location)),
         this.#retry("promote this member", () => this.#promote(started)),
-        this.#retry("take backups", () => ports.backUp(identity)),
+        this.#retry("take backups", () => io.backUp(identity)),
         this.#retry("keep room in the database", () => this.#keepSpace(started)),
         this.#retry("watch a new learner", () =>
           removeStalledLearners(this.#context, identity, this.#signal),
@@ -152,7 +152,7 @@ class UpkeepRun {
   /** Starts the update of the peer URLs. Later calls return the same promise. */
   #updatePeerUrls({ location, own }: ListedMember): Promise<void> {
     this.#urlUpdate ??= this.#retry("update this member's peer URLs", () =>
-      this.#ports.updatePeerUrls(location, own),
+      this.#io.updatePeerUrls(location, own),
     );
     return this.#urlUpdate;
   }
@@ -230,13 +230,13 @@ class UpkeepRun {
 
   #keepSpace({ identity, location }: ListedMember): Promise<never> {
     const { machine, askAgent } = this.#context;
-    const ports = this.#ports;
+    const io = this.#io;
     const spacePorts = {
       memberId: identity.memberId,
-      maintenance: ports.openMaintenance(identity),
-      readCluster: () => ports.readCluster(identity),
+      maintenance: io.openMaintenance(identity),
+      readCluster: () => io.readCluster(identity),
       openCluster: () => machine.openMembers(askAgent, this.#signal).openCluster(location),
-      random: () => ports.random(),
+      random: () => io.random(),
     };
     return new SpaceKeeper(this.#context, spacePorts, this.#signal).run();
   }
@@ -244,7 +244,7 @@ class UpkeepRun {
   #watchHealing(location: ClusterLocation): Promise<void> {
     const { machine, setFault } = this.#context;
     return watchHealing(
-      () => this.#ports.checkHealing(location),
+      () => this.#io.checkHealing(location),
       this.#clock.sleep,
       machine.logger,
       (fault) => {
@@ -296,7 +296,7 @@ class UpkeepRun {
       this.#signal.throwIfAborted();
       let view: ObservedCluster | undefined;
       try {
-        view = await this.#ports.readCluster(identity);
+        view = await this.#io.readCluster(identity);
         return view;
       } finally {
         this.#context.alarms = view?.alarms;
@@ -304,7 +304,7 @@ class UpkeepRun {
     };
     // Add jitter, because regular retries could stay in step with another client that uses up this address's rate
     // limit.
-    const sleep = (ms: number): Promise<void> => this.#clock.sleep(ms * (0.5 + this.#ports.random()));
+    const sleep = (ms: number): Promise<void> => this.#clock.sleep(ms * (0.5 + this.#io.random()));
     const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
     return keepReporting(reporter, sleep, logger, onFault);
   }

@@ -54,7 +54,7 @@ const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
 /** The leader lets the followers go first for this many rounds, so that the leadership moves only once. */
 const LEADER_ROUNDS = 3;
 
-export interface SpacePorts {
+export interface SpaceIo {
   readonly memberId: bigint;
   readonly maintenance: Maintenance;
   /** Makes a linearizable read at this machine's member. */
@@ -73,7 +73,7 @@ class LastingError extends EnvironmentError {}
 
 export class SpaceKeeper {
   readonly #context: AgentContext;
-  readonly #ports: SpacePorts;
+  readonly #io: SpaceIo;
   readonly #signal: AbortSignal;
   readonly #clock: Clock;
   readonly #history: RevisionHistory;
@@ -84,10 +84,10 @@ export class SpaceKeeper {
   #leaderRounds = 0;
   #hasWarned = false;
 
-  constructor(context: AgentContext, ports: SpacePorts, signal: AbortSignal) {
+  constructor(context: AgentContext, io: SpaceIo, signal: AbortSignal) {
     const { machine } = context;
     this.#context = context;
-    this.#ports = ports;
+    this.#io = io;
     this.#signal = signal;
     this.#clock = machine.clock(signal);
     this.#history = new RevisionHistory(machine.policy.retention);
@@ -100,7 +100,7 @@ export class SpaceKeeper {
     let pauseMs = ROUND_MS.full;
     for (;;) {
       // Add jitter, so that two agents that have backed off for each other do not collide again.
-      await this.#clock.sleep(pauseMs * (0.5 + this.#ports.random()));
+      await this.#clock.sleep(pauseMs * (0.5 + this.#io.random()));
       pauseMs = await this.#takeRound();
     }
   }
@@ -137,12 +137,12 @@ export class SpaceKeeper {
     const isTight = reported.length > 0 || getQuotaShare(member) >= QUOTA_SHARES.compact;
     this.#isFull = false;
     if (!managesSpace || !(isTight || this.#isDue(member))) return;
-    const { alarms = [], isLeader } = await this.#ports.readCluster();
+    const { alarms = [], isLeader } = await this.#io.readCluster();
     if (alarms.some(isOtherAlarm)) return;
     this.#isFull = alarms.length > 0;
     // Only the leader compacts, so only its retention counts, as it does in etcd.
     if (isLeader && isTight && compactable > (member.compactRevision ?? 0))
-      await this.#ports.maintenance.compact(compactable);
+      await this.#io.maintenance.compact(compactable);
     if (isLeader && this.#isFull && hasQuotaRoom(member))
       await this.#withCluster((cluster) => this.#disarm(cluster));
     else if (this.#isDue(member)) await this.#withCluster((cluster) => this.#defragment(cluster, own));
@@ -158,7 +158,7 @@ export class SpaceKeeper {
     const { logger } = this.#context.machine;
     const { others, seen } = await this.#survey(cluster);
     // The compaction may have taken minutes, so the alarms are read again.
-    const { alarms = [] } = await this.#ports.readCluster();
+    const { alarms = [] } = await this.#io.readCluster();
     if (alarms.length === 0 || alarms.some(isOtherAlarm)) return;
     const decision = decideDisarm(others, seen.record);
     if (decision.type === "wait") return this.#wait(decision.reason);
@@ -170,7 +170,7 @@ export class SpaceKeeper {
         member: formatMemberLabel(decision.member),
       });
     }
-    for (const { member } of alarms) await this.#ports.maintenance.disarm(BigInt(`0x${member}`));
+    for (const { member } of alarms) await this.#io.maintenance.disarm(BigInt(`0x${member}`));
     logger.info("disarmed the NOSPACE alarm, because the members have room again");
   }
 
@@ -197,7 +197,7 @@ export class SpaceKeeper {
     if (own.member.role === "leader" && hasOtherVoter(others)) return this.#handOver(others);
     const work = (): Promise<void> =>
       this.#takeTurn(cluster, async (before) => {
-        const { isLeader } = await this.#ports.readCluster();
+        const { isLeader } = await this.#io.readCluster();
         if (!isLeader || !hasOtherVoter(others)) await this.#runDefragmentation(before);
       });
     // The lock prevents member changes meanwhile. A full database cannot grant the lock, but then nobody can change the
@@ -210,7 +210,7 @@ export class SpaceKeeper {
     if (successor === undefined) return;
     this.#leaderRounds++;
     if (this.#leaderRounds <= LEADER_ROUNDS) return;
-    await this.#ports.maintenance.moveLeader(successor.id);
+    await this.#io.maintenance.moveLeader(successor.id);
     this.#context.machine.logger.info("handed over the leadership before a defragmentation", {
       to: formatMemberLabel(successor),
     });
@@ -241,7 +241,7 @@ export class SpaceKeeper {
   async #runDefragmentation(before: MemberStatus): Promise<void> {
     const { now, sleep } = this.#clock;
     const startMs = now();
-    const failure = await this.#ports.maintenance.defragment().catch(toError);
+    const failure = await this.#io.maintenance.defragment().catch(toError);
     while (!(await this.#isServing())) await sleep(POLL_MS);
     const tookMs = now() - startMs;
     const after = (await this.#readOwnStatus())?.member;
@@ -262,7 +262,7 @@ export class SpaceKeeper {
   }
 
   #isServing(): Promise<boolean> {
-    return this.#ports.readCluster().then(
+    return this.#io.readCluster().then(
       () => true,
       (error: unknown) => error instanceof RefusedError,
     );
@@ -274,7 +274,7 @@ export class SpaceKeeper {
       throw new EnvironmentError("unavailable", "this machine is taking a backup");
     const { others, seen } = await this.#survey(cluster);
     // The others look for this agent's flag at the listed address, and do not wait for it while the database is full.
-    const listed = seen.members.find(({ id }) => id === this.#ports.memberId);
+    const listed = seen.members.find(({ id }) => id === this.#io.memberId);
     if (listed !== undefined && !sharesUrl(listed, own))
       throw new EnvironmentError("unavailable", "the cluster still lists this member at its former address");
     const reason = findReasonToWait(own, others, this.#isFull);
@@ -286,7 +286,7 @@ export class SpaceKeeper {
     const startMs = this.#clock.now();
     const seen = { ...(await cluster.survey()), startMs, endMs: this.#clock.now() };
     const asked = seen.members
-      .filter(({ id }) => id !== this.#ports.memberId)
+      .filter(({ id }) => id !== this.#io.memberId)
       .map(async (member) => ({
         member,
         isRunning: seen.answering.has(member.id) || seen.listening.has(member.id),
@@ -296,14 +296,14 @@ export class SpaceKeeper {
   }
 
   #withCluster(work: (cluster: OpenCluster) => Promise<void>): Promise<void> {
-    const cluster = this.#ports.openCluster();
+    const cluster = this.#io.openCluster();
     return withConnection(cluster, this.#signal, () => work(cluster));
   }
 
   /** Returns this machine's status, or undefined if its member has no leader. */
   async #readOwnStatus(): Promise<OwnStatus | undefined> {
     const { askAgent, machine } = this.#context;
-    const status = await askAgent({ id: this.#ports.memberId, peerUrls: machine.contact.peerUrls });
+    const status = await askAgent({ id: this.#io.memberId, peerUrls: machine.contact.peerUrls });
     this.#signal.throwIfAborted();
     return status?.member && hasLeader(status.member) ? { ...status, member: status.member } : undefined;
   }

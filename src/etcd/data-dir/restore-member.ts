@@ -20,7 +20,7 @@ import {
   type RestoreOptions,
   readLatestRevision,
 } from "../storage/restored-database.ts";
-import type { Wal } from "../wal/ports.ts";
+import type { Wal } from "../wal/interfaces.ts";
 import { createWal } from "../wal/wal.ts";
 import { makeDataFolder } from "./data-paths.ts";
 

@@ -4,8 +4,8 @@ import { EMPTY_HARD_STATE, type Entry, type HardState } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
 import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import { Slab } from "#wire/proto/slab.ts";
+import type { SnapshotMark, WalContents } from "./interfaces.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
-import type { SnapshotMark, WalContents } from "./ports.ts";
 import { decodeMark, RecordType } from "./record.ts";
 import { walCorruptError, walMismatchError } from "./wal-error.ts";
 

@@ -4,7 +4,7 @@ import type { Entry, HardState } from "#raft/message.ts";
 import { encodeHardState, writeEntry } from "#raft/raftpb.ts";
 import { Writer } from "#wire/proto/wire.ts";
 import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts";
-import type { SnapshotMark } from "./ports.ts";
+import type { SnapshotMark } from "./interfaces.ts";
 import { encodeMark, RecordType } from "./record.ts";
 
 /** The maximum overhead of a record: type, checksum, and the tag and length of the data. */

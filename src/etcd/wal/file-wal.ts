@@ -12,7 +12,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { type HardState, isEmptyHardState } from "#raft/message.ts";
 import { BlockingSyncPolicy } from "./blocking-sync-policy.ts";
 import { RecordEncoder } from "./encoder.ts";
-import type { SnapshotMark, Wal, WalWrite } from "./ports.ts";
+import type { SnapshotMark, Wal, WalWrite } from "./interfaces.ts";
 import { SegmentFile } from "./segment-file.ts";
 import { formatSegmentName, type SegmentName } from "./segment-name.ts";
 import { walWriteError } from "./wal-error.ts";

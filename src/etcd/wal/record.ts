@@ -2,7 +2,7 @@
 
 import { decodeConfState, encodeConfState } from "#raft/raftpb.ts";
 import { Reader, Writer } from "#wire/proto/wire.ts";
-import type { SnapshotMark } from "./ports.ts";
+import type { SnapshotMark } from "./interfaces.ts";
 
 /** Wire numbers of a record's type (etcd `wal.go`). */
 export const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;

@@ -9,7 +9,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { KeyspaceHash } from "../peer/ports.ts";
+import type { KeyspaceHash } from "../peer/interfaces.ts";
 import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
 
 export interface CorruptionCheckOptions {

@@ -10,11 +10,11 @@ import type { Logger } from "#lib/log/logger.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { DowngradePort } from "../api/v3/node-port.ts";
+import type { DowngradeOperations } from "../api/v3/v3-node.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";
 
-export class Downgrades implements DowngradePort {
+export class Downgrades implements DowngradeOperations {
   readonly #engine: Engine;
   readonly #fetchVersions: FetchVersions;
   readonly #log: Logger;

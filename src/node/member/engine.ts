@@ -13,7 +13,7 @@ import type { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import type { Event } from "#etcd/state/v2store/event.ts";
 import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { Wal } from "#etcd/wal/ports.ts";
+import type { Wal } from "#etcd/wal/interfaces.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
@@ -27,7 +27,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
-import type { V3NodePort } from "../api/v3/node-port.ts";
+import type { V3Node } from "../api/v3/v3-node.ts";
 import { withRpcErrors } from "../api/v3/with-rpc-errors.ts";
 import type { PeerStats } from "../peer/stats.ts";
 import { type PeerTransport } from "../peer/transport.ts";
@@ -79,7 +79,7 @@ export function readCurrentTime(): Now {
   return { monotonicMs: performance.now(), wall: BigInt(wallClock.read().earliest) * 1_000_000n };
 }
 
-export class Engine extends ReplicaView implements V3NodePort {
+export class Engine extends ReplicaView implements V3Node {
   readonly requestTimeoutMs: number;
   readonly electionTimeoutMs: number;
   readonly transport: PeerTransport;

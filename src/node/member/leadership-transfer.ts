@@ -6,10 +6,10 @@ import type { Logger } from "#lib/log/logger.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { LeadershipPort } from "../api/v3/node-port.ts";
+import type { LeadershipOperations } from "../api/v3/v3-node.ts";
 import type { Engine } from "./engine.ts";
 
-export class LeadershipTransfer implements LeadershipPort {
+export class LeadershipTransfer implements LeadershipOperations {
   readonly #engine: Engine;
   readonly #log: Logger;
 

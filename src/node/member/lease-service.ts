@@ -9,9 +9,9 @@ import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { LeasePort, LeaseTimes } from "../api/v3/node-port.ts";
+import type { LeaseOperations, LeaseTimes } from "../api/v3/v3-node.ts";
+import type { LeaseKeeper, LeaseRejection, LeaseRenewal, LeaseState } from "../peer/interfaces.ts";
 import { type ForwardingFailure } from "../peer/lease-http.ts";
-import type { LeaseKeeper, LeaseRejection, LeaseRenewal, LeaseState } from "../peer/ports.ts";
 import type { Engine } from "./engine.ts";
 
 /** How long to wait for committed entries to be applied. */
@@ -39,7 +39,7 @@ export interface LeaseServiceOptions {
 const NOT_PRIMARY = { type: "notPrimary" } as const;
 const NO_LEASE: LeaseTimes = { ttl: -1, grantedTtl: 0, keys: [] };
 
-export class LeaseService implements LeasePort, LeaseKeeper {
+export class LeaseService implements LeaseOperations, LeaseKeeper {
   readonly #options: LeaseServiceOptions;
   #check: { readonly read: Promise<void>; readonly rejection: Promise<Undecided | undefined> } | undefined;
 

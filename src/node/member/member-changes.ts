@@ -19,8 +19,8 @@ import type { Logger } from "#lib/log/logger.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { ClusterPort } from "../api/v3/node-port.ts";
-import type { PromoteResult } from "../peer/ports.ts";
+import type { ClusterOperations } from "../api/v3/v3-node.ts";
+import type { PromoteResult } from "../peer/interfaces.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
@@ -38,7 +38,7 @@ export interface MemberChangesOptions {
   readonly forwardPromote: (peerUrl: string, id: NodeId, token: string | undefined) => Promise<PromoteResult>;
 }
 
-export class MemberChanges implements ClusterPort {
+export class MemberChanges implements ClusterOperations {
   readonly #options: MemberChangesOptions;
   readonly #engine: Engine;
 

@@ -3,14 +3,14 @@
 import type { Member } from "#etcd/members/member.ts";
 import { VERSION } from "#lib/version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { NodePort } from "../api/v2/node-port.ts";
-import type { PeerReport } from "../peer/ports.ts";
+import type { V2Node } from "../api/v2/v2-node.ts";
+import type { PeerReport } from "../peer/interfaces.ts";
 
 /** Any client may load the status page, so each peer is asked at most this often. */
 const FRESH_MS = 1000;
 
 type Reports = ReadonlyMap<bigint, PeerReport>;
-type Source = Pick<NodePort, "memberId" | "members" | "serverVersion" | "isConnected" | "raftStatus">;
+type Source = Pick<V2Node, "memberId" | "members" | "serverVersion" | "isConnected" | "raftStatus">;
 
 export class MemberReports {
   readonly #node: Source;

@@ -1,4 +1,4 @@
-/** A live, read-only view of a replica. The ports of both client APIs build on it. */
+/** A live, read-only view of a replica. The interfaces of both client APIs build on it. */
 
 import type { Member } from "#etcd/members/member.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";

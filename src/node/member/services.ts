@@ -1,12 +1,12 @@
-/** Assembles the services that run on the engine, and the ports through which clients and peers reach them. */
+/** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
-import type { NodePort } from "../api/v2/node-port.ts";
-import type { V3Ports } from "../api/v3/node-port.ts";
+import type { V2Node } from "../api/v2/v2-node.ts";
+import type { V3Operations } from "../api/v3/v3-node.ts";
 import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
 import { fetchLeaseState, renewLease } from "../peer/lease-http.ts";
@@ -21,7 +21,7 @@ import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { MemberReports } from "./member-reports.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
-import { V2Port } from "./v2-port.ts";
+import { V2Adapter } from "./v2-adapter.ts";
 import { V2Support } from "./v2-support.ts";
 
 export interface ServicesOptions {
@@ -36,8 +36,8 @@ export interface ServicesOptions {
 export const getPeerDialTimeoutMs = ({ electionMs }: NodeConfig): number => 1_000 + electionMs;
 
 export class Services {
-  readonly v2: NodePort;
-  readonly v3: V3Ports;
+  readonly v2: V2Node;
+  readonly v3: V3Operations;
   readonly reports: MemberReports;
   readonly handlePeer: (request: IncomingMessage, response: ServerResponse) => void;
   readonly corruptionCheck: CorruptionCheck;
@@ -87,7 +87,7 @@ export class Services {
       logger,
     });
 
-    this.v2 = new V2Port(engine, cluster, v2Support);
+    this.v2 = new V2Adapter(engine, cluster, v2Support);
     this.reports = new MemberReports(this.v2, (url) =>
       getReport(url, { ...http, pool: this.#pool, timeoutMs: VERSION_TIMEOUT_MS }),
     );

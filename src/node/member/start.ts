@@ -5,9 +5,9 @@ import type { Registry } from "@prometheus-io/client";
 import { readMembers } from "#etcd/cluster/member-buckets.ts";
 import { getHeaderVersion, getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
-import type { NodePort } from "../api/v2/node-port.ts";
-import type { V3Ports } from "../api/v3/node-port.ts";
-import type { PeerSink } from "../peer/ports.ts";
+import type { V2Node } from "../api/v2/v2-node.ts";
+import type { V3Operations } from "../api/v3/v3-node.ts";
+import type { PeerSink } from "../peer/interfaces.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { PeerTransport } from "../peer/transport.ts";
 import { Replica } from "../replica/replica.ts";
@@ -30,9 +30,9 @@ export interface NodeStartOptions extends ServicesOptions {
 }
 
 export interface RunningNode {
-  readonly port: NodePort;
+  readonly v2: V2Node;
   readonly reports: Services["reports"];
-  readonly v3: V3Ports;
+  readonly v3: V3Operations;
   /** Handles every request on the peer listeners, including unknown paths. */
   readonly handlePeer: Services["handlePeer"];
   /** Resolves when the member has published itself to the cluster and may serve clients. Never rejects. */
@@ -92,8 +92,8 @@ async function runNode(options: NodeStartOptions, data: MemberData): Promise<Run
     stopping ??= stop();
     return stopping;
   };
-  const { v2: port, v3, reports, handlePeer } = services;
-  return { port, v3, reports, handlePeer, ready: engine.ready, stopped, stop: stopOnce };
+  const { v2, v3, reports, handlePeer } = services;
+  return { v2, v3, reports, handlePeer, ready: engine.ready, stopped, stop: stopOnce };
 }
 
 /** Connects a replica to the data directory and to a peer transport. */

@@ -5,7 +5,7 @@
 
 import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { Wal } from "#etcd/wal/ports.ts";
+import type { Wal } from "#etcd/wal/interfaces.ts";
 import type { Snapshot } from "#raft/message.ts";
 import type { DiskWrite } from "../replica/effects.ts";
 

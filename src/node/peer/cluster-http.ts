@@ -10,7 +10,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import type { PromoteResult } from "./ports.ts";
+import type { PromoteResult } from "./interfaces.ts";
 
 /** The time limits for fetching a member's version and the member list. */
 export const VERSION_TIMEOUT_MS = 1_000;

@@ -10,7 +10,7 @@ import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { allowMethod, getRequestHeader, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
-import type { KeyspaceHash } from "./ports.ts";
+import type { KeyspaceHash } from "./interfaces.ts";
 import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
 export const HASH_KV_PATH = "/members/hashkv";

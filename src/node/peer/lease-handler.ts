@@ -12,8 +12,8 @@ import {
   RESPONSE_HEADER,
 } from "#wire/proto/gen/rpc.ts";
 import { allowMethod, sendBody, sendError } from "./http-responses.ts";
+import type { LeaseKeeper, LeaseRejection } from "./interfaces.ts";
 import { LEASE_REJECTIONS, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
-import type { LeaseKeeper, LeaseRejection } from "./ports.ts";
 import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";
 
 /** A request contains only a lease ID and a flag. */

@@ -5,7 +5,7 @@
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
 import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
-import type { LeaseRejection, LeaseRenewal, LeaseState } from "./ports.ts";
+import type { LeaseRejection, LeaseRenewal, LeaseState } from "./interfaces.ts";
 
 export const LEASES_PATH = "/leases";
 export const LEASES_INTERNAL_PATH = "/leases/internal";

@@ -17,9 +17,9 @@ import {
   sendNotFound,
   TEXT,
 } from "./http-responses.ts";
+import type { PeerHandlerOptions } from "./interfaces.ts";
 import { handleLeaseRequest } from "./lease-handler.ts";
 import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
-import type { PeerHandlerOptions } from "./ports.ts";
 import { type BodyLimits, ByteBudget } from "./request-body.ts";
 import { STATUS_PATH } from "./status-http.ts";
 

@@ -5,7 +5,7 @@
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { getVersion } from "./cluster-http.ts";
-import type { PeerReport } from "./ports.ts";
+import type { PeerReport } from "./interfaces.ts";
 
 export const STATUS_PATH = "/quorate/status";
 

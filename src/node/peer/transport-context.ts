@@ -12,7 +12,7 @@ import { HandshakeAllowance } from "#wire/client/handshake-allowance.ts";
 import { ConnectionPool, limitSilence, startRequest } from "#wire/client/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { PeerSink, PeerTransportOptions } from "./ports.ts";
+import type { PeerSink, PeerTransportOptions } from "./interfaces.ts";
 import type { PeerStats } from "./stats.ts";
 
 /** etcd's `rafthttp.ConnReadTimeout` and `ConnWriteTimeout`. */

@@ -52,7 +52,7 @@ function startFounder(token: SignedToken, nonce: string, date: number): Promise<
   const clock = { now: () => 0, date: () => date, sleep: () => Promise.resolve() };
   const callFounders = (others: readonly unknown[]) =>
     Promise.resolve({ reached: others.length, failures: [] });
-  const ports = {
+  const io = {
     token: openReader(token),
     probe: { readViews: () => Promise.resolve([]) },
     checks: { beforeRegistration: callFounders, beforeStart: callFounders },
@@ -62,7 +62,7 @@ function startFounder(token: SignedToken, nonce: string, date: number): Promise<
   };
   return new Founding(
     { ...FOUNDER, protection: { peer: "plain", client: "plain" }, joinOnly: false },
-    ports,
+    io,
   ).begin();
 }
 

@@ -1,7 +1,7 @@
 /** A real token reader in front of a service whose responses and clock the test sets. Nothing is signed. */
 import { vi } from "vitest";
 import { openReportMemory } from "#agent/token/report-memory.ts";
-import { type TokenPort, TokenReader } from "#agent/token/token-reader.ts";
+import { type SignedTokenCalls, TokenReader } from "#agent/token/token-reader.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
 import type { Announcement, Report } from "#wire/signed/messages.ts";
 import { makeContact, makeReport, NOW } from "../rules/builders.ts";
@@ -34,12 +34,12 @@ export function stubToken(shown: Partial<VerifiedState> = {}) {
   const state = { ...FOUNDING, ...shown };
   const service = {
     key: { token: "t", sign: () => SIGNED.envelope },
-    read: vi.fn<TokenPort["read"]>().mockResolvedValue(state),
-    post: vi.fn<TokenPort["post"]>().mockResolvedValue(state),
+    read: vi.fn<SignedTokenCalls["read"]>().mockResolvedValue(state),
+    post: vi.fn<SignedTokenCalls["post"]>().mockResolvedValue(state),
     checkClock: () => undefined,
     retryAfterMs: 0,
   };
-  const open = vi.fn<() => TokenPort>(() => service);
+  const open = vi.fn<() => SignedTokenCalls>(() => service);
   const time = { nowMs: 0 };
   return { service, open, time, reader: new TokenReader("t", open, openReportMemory("t"), () => time.nowMs) };
 }

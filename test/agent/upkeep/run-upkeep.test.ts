@@ -58,7 +58,7 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
     setFault: (kind: string, fault: unknown) => faults.set(kind, fault),
   };
   const done = () => Promise.resolve();
-  const ports = {
+  const io = {
     readCluster: readAs(clusterId),
     updatePeerUrls: done,
     checkHealing: done,
@@ -73,8 +73,8 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
   };
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
-  const running = runUpkeep(context as unknown as AgentContext, ports, stop.signal);
-  return { faults, silent, changes, ports, stop, running };
+  const running = runUpkeep(context as unknown as AgentContext, io, stop.signal);
+  return { faults, silent, changes, io, stop, running };
 }
 
 function createLineage(clusterId: string, generation: number, replacedId: string): Lineage {
@@ -140,8 +140,8 @@ test.for([
 test("lasting failures become faults with their codes, until they are over", async () => {
   const service = new FakeService();
   service.failure = new EnvironmentError("unreachable", "down");
-  const { faults, ports } = start(service);
-  ports.checkHealing = () => Promise.reject(new EnvironmentError("wrong_address", "hidden"));
+  const { faults, io } = start(service);
+  io.checkHealing = () => Promise.reject(new EnvironmentError("wrong_address", "hidden"));
   await pass(5);
   expect(faults.get("report")).toBeUndefined();
   await pass(15);
@@ -150,7 +150,7 @@ test("lasting failures become faults with their codes, until they are over", asy
     healing: { code: "wrong_address" },
   });
   service.failure = undefined;
-  ports.checkHealing = () => Promise.resolve();
+  io.checkHealing = () => Promise.resolve();
   await pass(60);
   expect(Object.fromEntries(faults)).toStrictEqual({
     report: undefined,

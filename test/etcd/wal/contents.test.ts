@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { readContents, readMarks } from "#etcd/wal/contents.ts";
 import { RecordEncoder } from "#etcd/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "#etcd/wal/ports.ts";
+import type { SnapshotMark, WalWrite } from "#etcd/wal/interfaces.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { encodeMetadata } from "#wire/proto/metadata.ts";

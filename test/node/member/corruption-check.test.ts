@@ -5,7 +5,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { CorruptionCheck } from "#node/member/corruption-check.ts";
 import type { CompactionHash } from "#node/member/maintenance/keyspace-hashes.ts";
-import type { KeyspaceHash } from "#node/peer/ports.ts";
+import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 
 const member = (id: bigint): Member => ({
   id,

@@ -82,7 +82,7 @@ export class Lab {
 
   /** Partitions this member from the others in both directions, until `rejoin` is called. */
   isolate(slot: MemberSlot, node: RunningNode): void {
-    this.#cutOff = { reserveSlot: slot, id: formatId(node.port.memberId) };
+    this.#cutOff = { reserveSlot: slot, id: formatId(node.v2.memberId) };
     for (const { server } of this.#places) server.closeAllConnections();
   }
 
@@ -126,7 +126,7 @@ export function newCluster(slots: readonly MemberSlot[]): Bootstrap {
 /** Returns a bootstrap function that joins the cluster of `node`. The new member must already have been added there. */
 export function joinCluster(node: RunningNode): Bootstrap {
   return ({ peerUrl }) => {
-    const { members, clusterId } = node.port;
+    const { members, clusterId } = node.v2;
     const self = members.find(({ peerUrls }) => peerUrls.includes(peerUrl));
     if (self === undefined) throw new Error(`nobody has added ${peerUrl}`);
     return { memberId: self.id, clusterId, isNew: false, members };
@@ -147,12 +147,12 @@ function buildConfig({ name, peerUrl, dataDir }: MemberSlot, flags: readonly str
 
 /** Writes a v2 key, and throws the store's error if the write fails. */
 export async function write(node: RunningNode, key: string, value: string): Promise<void> {
-  const result = await node.port.propose(put(`/1/${key}`, value));
+  const result = await node.v2.propose(put(`/1/${key}`, value));
   if (result instanceof V2Error) throw new Error(result.name);
 }
 
 export function read(node: RunningNode, key: string): string | undefined {
-  const found = node.port.store.get(`/1/${key}`, false, false, 0n);
+  const found = node.v2.store.get(`/1/${key}`, false, false, 0n);
   return found instanceof V2Error ? undefined : found.node.value;
 }
 

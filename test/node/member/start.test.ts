@@ -35,7 +35,7 @@ async function startThreeMembers(flags: readonly string[] = []): Promise<Running
 }
 
 const findLeader = (nodes: readonly RunningNode[]): RunningNode => {
-  const leader = nodes.find(({ port }) => port.leader === port.memberId);
+  const leader = nodes.find(({ v2 }) => v2.leader === v2.memberId);
   if (leader === undefined) throw new Error("nobody leads");
   return leader;
 };
@@ -73,17 +73,17 @@ describe("one member", () => {
     const node = await lab.start(slot, newCluster([slot]));
     await node.ready;
     await write(node, "foo", "bar");
-    const { memberId, clusterId } = node.port;
-    const { index } = node.port.store;
+    const { memberId, clusterId } = node.v2;
+    const { index } = node.v2.store;
     await node.stop();
     expect(await node.stopped).toEqual({ type: "requested" });
 
     const again = await lab.start(slot, failIfBootstrapped);
     await again.ready;
-    expect(again.port).toMatchObject({ memberId, clusterId, clusterVersion: "3.5.0" });
+    expect(again.v2).toMatchObject({ memberId, clusterId, clusterVersion: "3.5.0" });
     expect(read(again, "foo")).toBe("bar");
     // The index grew by one, because the member published its attributes again.
-    expect(again.port.store.index).toBe(index + 1);
+    expect(again.v2.store.index).toBe(index + 1);
   });
 
   test("loses no acknowledged write in a crash at any moment", async () => {
@@ -210,16 +210,16 @@ describe("a cluster", () => {
     const nodes = await startThreeMembers([LONG_ELECTION_TIMEOUT]);
     for (const [at, node] of nodes.entries()) await write(node, `k${at}`, "v");
     const old = findLeader(nodes);
-    const { term } = old.port;
+    const { term } = old.v2;
     await old.stop();
     const others = nodes.filter((node) => node !== old);
     const next = findLeader(others);
     // The term grew by exactly one, because the leader transferred its leadership before it stopped.
-    expect(next.port.term).toBe(term + 1);
+    expect(next.v2.term).toBe(term + 1);
     await write(next, "after", "v");
     await waitUntil(() => others.every((node) => read(node, "after") === "v"));
     const [follower] = others.filter((node) => node !== next);
-    await follower?.port.linearize();
+    await follower?.v2.linearize();
   });
 
   test("grows from one member to three, and shrinks to one", async () => {
@@ -234,24 +234,24 @@ describe("a cluster", () => {
     const joined: RunningNode[] = [];
     for (const name of ["b", "c"]) {
       const slot = await lab.reserveSlot(name);
-      const added = await founder.port.addMember([slot.peerUrl], false);
+      const added = await founder.v2.addMember([slot.peerUrl], false);
       expect(added).toMatchObject({ peerUrls: [slot.peerUrl], name: "" });
       const node = await lab.start(slot, joinCluster(founder), ["--strict-reconfig-check=false"]);
       await node.ready;
       joined.push(node);
       expect(read(node, "k29")).toBe("v29");
-      expect(node.v3.node.machine.backend.consistentIndex).toBe(node.port.raftStatus().applied);
+      expect(node.v3.node.machine.backend.consistentIndex).toBe(node.v2.raftStatus().applied);
     }
     await write(joined[1] ?? founder, "late", "v");
     await waitUntil(() => [founder, ...joined].every((node) => read(node, "late") === "v"));
-    expect(founder.port.members.map(({ name }) => name).toSorted()).toEqual(["a", "b", "c"]);
+    expect(founder.v2.members.map(({ name }) => name).toSorted()).toEqual(["a", "b", "c"]);
     for (const node of joined) {
-      await founder.port.removeMember(node.port.memberId);
+      await founder.v2.removeMember(node.v2.memberId);
       expect(await node.stopped).toEqual({ type: "removed" });
     }
     await write(founder, "alone", "v");
-    expect(founder.port.members).toHaveLength(1);
-    expect(founder.port.raftStatus().progress.size).toBe(1);
+    expect(founder.v2.members).toHaveLength(1);
+    expect(founder.v2.raftStatus().progress.size).toBe(1);
   });
 
   test("protects its quorum with the strict reconfiguration check", async () => {
@@ -261,16 +261,16 @@ describe("a cluster", () => {
     if (node === undefined) throw new Error("no node");
     // The cluster becomes healthy after five seconds, which a slow start can take.
     const clock = vi.spyOn(performance, "now").mockReturnValue(startedAt);
-    const adding = node.port.addMember(["http://127.0.0.1:1"], false);
+    const adding = node.v2.addMember(["http://127.0.0.1:1"], false);
     clock.mockRestore();
     await expect(adding).rejects.toMatchObject({
       reason: "unhealthy",
       message: "etcdserver: unhealthy cluster",
     });
-    await expect(node.port.removeMember(77n)).rejects.toMatchObject({ reason: expect.any(String) });
+    await expect(node.v2.removeMember(77n)).rejects.toMatchObject({ reason: expect.any(String) });
     // The leader drops a membership change until it has applied the previous one.
-    await findLeader(nodes).port.linearize();
-    await expect(node.port.updateMember(77n, ["http://127.0.0.1:1"])).rejects.toMatchObject({
+    await findLeader(nodes).v2.linearize();
+    await expect(node.v2.updateMember(77n, ["http://127.0.0.1:1"])).rejects.toMatchObject({
       reason: "idNotFound",
     });
   });
@@ -284,23 +284,23 @@ describe("--force-new-cluster", () => {
     const nodes = await Promise.all(slots.map((each) => lab.start(each, newCluster(slots))));
     await Promise.all(nodes.map(({ ready }) => ready));
     for (let at = 0; at < 20; at += 1) await write(nodes[0] ?? findLeader(nodes), `k${at}`, `v${at}`);
-    const clusterId = nodes[0]?.port.clusterId;
-    const memberId = nodes[0]?.port.memberId;
+    const clusterId = nodes[0]?.v2.clusterId;
+    const memberId = nodes[0]?.v2.memberId;
     await Promise.all(nodes.map((node) => node.stop()));
 
     const alone = await lab.start(slot, failIfBootstrapped, ["--force-new-cluster"]);
     await alone.ready;
-    expect(alone.port).toMatchObject({ memberId, clusterId });
-    expect(alone.port.members).toMatchObject([{ id: memberId, peerUrls: [slot.peerUrl] }]);
+    expect(alone.v2).toMatchObject({ memberId, clusterId });
+    expect(alone.v2.members).toMatchObject([{ id: memberId, peerUrls: [slot.peerUrl] }]);
     for (let at = 0; at < 20; at += 1) expect(read(alone, `k${at}`)).toBe(`v${at}`);
-    expect(readMembers(alone.v3.node.machine.backend)).toEqual(alone.port.members);
+    expect(readMembers(alone.v3.node.machine.backend)).toEqual(alone.v2.members);
     await write(alone, "more", "v");
     await alone.stop();
     // From then on it is a cluster like any other.
     const again = await lab.start(slot, failIfBootstrapped);
     await again.ready;
     expect(read(again, "more")).toBe("v");
-    expect(again.port.members).toHaveLength(1);
+    expect(again.v2.members).toHaveLength(1);
   });
 });
 

@@ -27,7 +27,7 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
   await node.ready;
   const { url } = await serveApi(
     {},
-    { ...createOneMemberNode(), propose: (request) => node.port.propose(request) },
+    { ...createOneMemberNode(), propose: (request) => node.v2.propose(request) },
   );
   const privateKeyFile = join(lab.dir, "secret");
   writeFileSync(privateKeyFile, "a secret");
@@ -45,7 +45,7 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
     await fetch(`${url}/v2/keys/${name}?value=v&ttl=${TTL_SECONDS}`, { method: "PUT" });
     return tokens.sign(name, 1);
   };
-  const expiry = vi.spyOn(node.port.store, "deleteExpired");
+  const expiry = vi.spyOn(node.v2.store, "deleteExpired");
   const expectAliveAfterJump = async (jump: number, name: string, token: string): Promise<void> => {
     clock.jump = jump;
     expiry.mockClear();

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
-import type { KeyspaceHash } from "#node/peer/ports.ts";
+import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import { CLUSTER_ID, servePeers } from "./support/handler.ts";
 import { sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";

@@ -1,8 +1,8 @@
 /** Lease requests between members: the client, the handler and the wire format. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
+import type { LeaseKeeper, LeaseRejection } from "#node/peer/interfaces.ts";
 import { fetchLeaseState, renewLease } from "#node/peer/lease-http.ts";
-import type { LeaseKeeper, LeaseRejection } from "#node/peer/ports.ts";
 import { servePeers } from "./support/handler.ts";
 import { NO_LEASES } from "./support/leases.ts";
 import { listen } from "./support/serve.ts";

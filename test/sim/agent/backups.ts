@@ -2,7 +2,7 @@
 
 import type { AgentContext } from "#agent/agent-context.ts";
 import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
-import { type BackupPort, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
+import { type BackupIo, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import { selectExpired } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
@@ -70,7 +70,7 @@ export async function keepBackingUp(
   const { sleep } = process.clock(signal);
   const listAll = (): ListedBackup[] =>
     (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(compareNewestFirst);
-  const port: BackupPort = {
+  const port: BackupIo = {
     list: () => Promise.resolve(selectRelevant(listAll(), cluster.id)),
     async inTurn(work, isLate) {
       await sleep(world.random.between(1, 300));

@@ -5,14 +5,14 @@ import type { Machine } from "#agent/machine.ts";
 import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
 import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
-import { runUpkeep, type UpkeepPorts } from "#agent/upkeep/run-upkeep.ts";
+import { runUpkeep, type UpkeepIo } from "#agent/upkeep/run-upkeep.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
 import { RETENTION_MS } from "./checkers/space-is-kept-safely.ts";
-import { createMovePorts } from "./etcd/create-move-ports.ts";
+import { createMoveIo } from "./etcd/create-move-io.ts";
 import { createProgram } from "./etcd/create-program.ts";
 import { listVoters } from "./etcd/log.ts";
 import { openMaintenance } from "./etcd/open-maintenance.ts";
@@ -62,7 +62,7 @@ function createUpkeepPorts(
   process: Process,
   context: AgentContext,
   signal: AbortSignal,
-): UpkeepPorts {
+): UpkeepIo {
   const { world, member } = host;
   return {
     readCluster() {
@@ -83,7 +83,7 @@ function createUpkeepPorts(
       });
     },
     updatePeerUrls: (location, own) =>
-      new PeerUrlKeeper(context, createMovePorts(host, process, signal), { location, own }, signal).run(),
+      new PeerUrlKeeper(context, createMoveIo(host, process, signal), { location, own }, signal).run(),
     checkHealing: () => Promise.resolve(),
     backUp: () => keepBackingUp(host, process, context, signal),
     openMaintenance: () => openMaintenance(host, process, signal),

@@ -1,5 +1,5 @@
 /** The discovery service: its real rules, behind a front end that may lie. */
-import type { TokenPort } from "#agent/token/token-reader.ts";
+import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
 import type { Rules, StoredTokenState } from "#discovery/rules/cluster-rules.ts";
@@ -64,7 +64,7 @@ export class Service {
   readonly possibleLies: readonly Lie[];
   readonly history: StoredTokenState[] = [];
   reportCount = 0;
-  readonly key: TokenPort["key"];
+  readonly key: SignedTokenCalls["key"];
   readonly #world: World;
   readonly #hostile: HostileService;
   readonly #opened = new Map<string, Verified<SignedMessage>>();
@@ -109,7 +109,7 @@ export class Service {
     this.#respondHonestly(JSON.stringify(envelope));
   }
 
-  connect(process: Process): TokenPort {
+  connect(process: Process): SignedTokenCalls {
     if (this.#world.settings.hasSignatures) return this.#connectRealClient(process);
     const request = async (envelope?: Envelope): Promise<VerifiedState> => {
       const client = process.place.name;
@@ -136,7 +136,7 @@ export class Service {
     };
   }
 
-  #connectRealClient(process: Process): TokenPort {
+  #connectRealClient(process: Process): SignedTokenCalls {
     const { name } = process.place;
     const request: HttpClient["request"] = async (url, content) => {
       const sent = url.href + JSON.stringify(content);

@@ -7,7 +7,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readContents } from "#etcd/wal/contents.ts";
 import { RecordEncoder } from "#etcd/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "#etcd/wal/ports.ts";
+import type { SnapshotMark, WalWrite } from "#etcd/wal/interfaces.ts";
 import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
 import { readValidMarks } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";

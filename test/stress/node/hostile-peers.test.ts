@@ -1,7 +1,7 @@
 /** Faulty and hostile peers can neither stop a member nor exhaust its memory. */
 import { createServer, type RequestListener } from "node:http";
 import { describe, expect, test, vi } from "vitest";
-import type { PeerTransportOptions } from "#node/peer/ports.ts";
+import type { PeerTransportOptions } from "#node/peer/interfaces.ts";
 import { listen, listenTcp } from "#test/node/peer/support/serve.ts";
 import { openWire, type Wire } from "#test/node/peer/support/wire.ts";
 

@@ -70,7 +70,7 @@ describe.for([
     await expectRecordedState(node);
     await expect(write(node, "key", "value")).rejects.toThrow(`is running as etcd ${version}`);
 
-    await node.port.removeMember(learnerId);
+    await node.v2.removeMember(learnerId);
     const { downgrades } = node.v3;
     expect(await downgrades.downgrade(DowngradeAction.cancel, "")).toBe(version.slice(0, 3));
     await downgrades.downgrade(DowngradeAction.enable, previous);
@@ -78,7 +78,7 @@ describe.for([
     await node.stop();
     const older = await lab.start(place, failIfBootstrapped, [`--cluster-version=${previous}`]);
     await older.ready;
-    expect(older.port.clusterVersion).toBe(`${previous}.0`);
+    expect(older.v2.clusterVersion).toBe(`${previous}.0`);
   });
 
   test("a new member reaches the same keys and buckets from etcd's recorded snapshot and streams", async () => {

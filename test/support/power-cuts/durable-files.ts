@@ -31,7 +31,7 @@ import { openBackend } from "#etcd/storage/open-backend.ts";
 import { createFile, openFile } from "#etcd/storage/sqlite-file.ts";
 import { createSharedState } from "#etcd/storage/writer-protocol.ts";
 import { readContents } from "#etcd/wal/contents.ts";
-import type { Wal } from "#etcd/wal/ports.ts";
+import type { Wal } from "#etcd/wal/interfaces.ts";
 import { createWal, openWal, walExists } from "#etcd/wal/wal.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";

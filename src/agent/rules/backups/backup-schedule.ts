@@ -26,7 +26,7 @@ const CLOCK_CHECK_MS = 30_000;
  * The I/O that the schedule needs. Methods throw a BackupError that names the failed step, or an error with the code
  * `cluster_unavailable` if waiting may help.
  */
-export interface BackupPort {
+export interface BackupIo {
   /** Returns the result of `selectRelevant` for this member's destination. */
   list(): Promise<readonly ListedBackup[]>;
   /**
@@ -76,7 +76,7 @@ export function selectRelevant<Backup extends BackupInfo>(
 }
 
 export class BackupSchedule {
-  readonly #port: BackupPort;
+  readonly #io: BackupIo;
   readonly #options: ScheduleOptions;
   /** The time of this member's last backup, which a cached listing may not show yet. */
   #savedAt = 0;
@@ -92,8 +92,8 @@ export class BackupSchedule {
   #queue: Promise<unknown> = Promise.resolve();
   #wake: (() => void) | undefined;
 
-  constructor(port: BackupPort, options: ScheduleOptions) {
-    this.#port = port;
+  constructor(io: BackupIo, options: ScheduleOptions) {
+    this.#io = io;
     this.#options = options;
   }
 
@@ -109,13 +109,13 @@ export class BackupSchedule {
   async takeNow({ taken }: BackupRequest): Promise<ListedBackup> {
     const { now, sleep } = this.#options.clock;
     const take = async (turn: BackupTurn): Promise<ListedBackup> => {
-      const listed = await this.#port.list();
+      const listed = await this.#io.list();
       return listed.find(({ name }) => taken.includes(name)) ?? this.#save(turn, listed);
     };
     for (const startMs = now(); ; await sleep(POLL_MS)) {
       try {
         const isLate = now() - startMs >= REQUEST_TIMEOUT_MS.turn;
-        const backup = await this.#enqueue(() => this.#port.inTurn(take, isLate));
+        const backup = await this.#enqueue(() => this.#io.inTurn(take, isLate));
         if (backup === undefined) continue;
         // Wake the schedule, so that it prunes and clears an earlier failure.
         this.#wake?.();
@@ -147,15 +147,15 @@ export class BackupSchedule {
   /** Takes a backup if one is due. @returns the pause before the next call, in milliseconds. */
   async #step(): Promise<number> {
     const { clock, intervalMs, onCurrent, onFailure } = this.#options;
-    const port = this.#port;
+    const io = this.#io;
     try {
       // Go ahead without the turn after a long wait. Its holder may hang, or may be any client, because granting a
       // lease needs no permission. At worst this causes an extra backup.
       const isLate = clock.now() - (this.#waitingSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
       const isWaiting =
-        this.#isDue(await port.list()) && !(await port.inTurn((turn) => this.#takeIfDue(turn), isLate));
+        this.#isDue(await io.list()) && !(await io.inTurn((turn) => this.#takeIfDue(turn), isLate));
       this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? clock.now()) : undefined;
-      if (this.#unpruned !== undefined) await port.prune(this.#unpruned);
+      if (this.#unpruned !== undefined) await io.prune(this.#unpruned);
       this.#unpruned = undefined;
       this.#waitedMs = 0;
       if (isWaiting) return POLL_MS;
@@ -178,7 +178,7 @@ export class BackupSchedule {
 
   async #takeIfDue(turn: BackupTurn): Promise<{ readonly saved?: ListedBackup }> {
     // The member that had the turn before may have taken this backup.
-    const listed = await this.#port.list();
+    const listed = await this.#io.list();
     return this.#isDue(listed) ? { saved: await this.#save(turn, listed) } : {};
   }
 

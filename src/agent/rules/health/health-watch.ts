@@ -49,7 +49,7 @@ export interface MemberCheck extends Omit<MemberHealth, "state" | "condition"> {
   readonly backups?: MemberBackups | undefined;
 }
 
-export interface HealthPort {
+export interface HealthIo {
   /** The IDs of this member and its cluster, in lower-case hex. */
   readonly id: string;
   readonly clusterId: string;
@@ -65,7 +65,7 @@ export interface HealthPort {
 type Findings = Pick<ReportContent, "members" | "health" | "lastBackup">;
 
 export class HealthWatch {
-  readonly #port: HealthPort;
+  readonly #io: HealthIo;
   #now = 0;
   #last:
     | { at: number; time: number; members: readonly ReportedMember[]; seen: readonly MemberCheck[] }
@@ -80,8 +80,8 @@ export class HealthWatch {
   #quorumAt = 0;
   #busyUntil = 0;
 
-  constructor(port: HealthPort) {
-    this.#port = port;
+  constructor(io: HealthIo) {
+    this.#io = io;
   }
 
   /** Sets the current time. @param now The reporter's own time, in milliseconds since its start. */
@@ -94,7 +94,7 @@ export class HealthWatch {
    * health report, because the leader may have no reporter.
    */
   async observe(view: ObservedCluster, last: Findings | undefined): Promise<void> {
-    const { id } = this.#port;
+    const { id } = this.#io;
     const { health } = last ?? {};
     if (!view.isOutage) this.#quorumAt = this.#now;
     // Stay quiet if the last report marks this member unhealthy: the others still have a quorum, and their view wins.
@@ -112,7 +112,7 @@ export class HealthWatch {
    */
   async detectOutage({ members }: Pick<ReportContent, "members">): Promise<ObservedCluster | undefined> {
     if (this.#now - this.#quorumAt < OUTAGE_MS) return undefined;
-    const { id, clusterId } = this.#port;
+    const { id, clusterId } = this.#io;
     const { seen } = await this.#checkMembers(members, CHECK_MS);
     const own = seen.find((each) => each.id === id);
     if (seen.some(({ result }) => result === "has-leader")) return undefined;
@@ -169,7 +169,7 @@ export class HealthWatch {
   }
 
   #summarizeBackups(last: Findings | undefined, checks = this.#health && this.#last?.seen): BackupSummary {
-    const { secretId, date } = this.#port;
+    const { secretId, date } = this.#io;
     const lastBackup = last?.lastBackup;
     if (checks === undefined) return { lastBackup, backupFault: undefined };
     const members = checks.map(({ backups }) => backups);
@@ -184,8 +184,8 @@ export class HealthWatch {
     if (this.#health?.hasQuorum === false) return members;
     const checks = this.#health === undefined ? [] : (this.#last?.seen ?? []);
     return members.map((member) => {
-      const isOwn = member.id === this.#port.id;
-      const agentPort = isOwn ? this.#port.agentPort() : checks.find(({ id }) => id === member.id)?.agentPort;
+      const isOwn = member.id === this.#io.id;
+      const agentPort = isOwn ? this.#io.agentPort() : checks.find(({ id }) => id === member.id)?.agentPort;
       return agentPort === undefined ? member : { ...member, agentPort };
     });
   }
@@ -196,10 +196,10 @@ export class HealthWatch {
     maxAgeMs: number,
   ): Promise<Health> {
     const { time, seen } = await this.#checkMembers(members, maxAgeMs);
-    const fault = this.#port.healingFault();
+    const fault = this.#io.healingFault();
     return {
       time,
-      by: this.#port.id,
+      by: this.#io.id,
       hasQuorum: !isOutage,
       leader,
       members: seen.map((check) => {
@@ -220,12 +220,12 @@ export class HealthWatch {
     const last = this.#last;
     const at = this.#now;
     if (last !== undefined && at - last.at < maxAgeMs && hasSameMembers(last.members, members)) return last;
-    const time = this.#port.date();
+    const time = this.#io.date();
     this.#last = {
       at,
       time,
       members,
-      seen: await this.#port.check(members.filter(({ name }) => name !== "")),
+      seen: await this.#io.check(members.filter(({ name }) => name !== "")),
     };
     return this.#last;
   }

@@ -6,20 +6,20 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import type { PeerReport } from "#node/peer/ports.ts";
+import type { PeerReport } from "#node/peer/interfaces.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type Chart, chart } from "#wire/web/chart.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
 import { badge, type Tone, verdict } from "#wire/web/status.ts";
-import type { NodePort } from "../v2/node-port.ts";
-import type { V3NodePort } from "../v3/node-port.ts";
+import type { V2Node } from "../v2/v2-node.ts";
+import type { V3Node } from "../v3/v3-node.ts";
 import { type Rates, SAMPLES_MAX } from "./history.ts";
 
 export interface StatusView {
-  readonly node: NodePort;
-  readonly v3: V3NodePort;
+  readonly node: V2Node;
+  readonly v3: V3Node;
   /** The backend quota, or infinity if it is disabled. */
   readonly quotaBytes: number;
   readonly rates: Rates;
@@ -77,13 +77,13 @@ ${pair("Member ID", formatId(node.memberId))}${pair("Cluster ID", formatId(node.
 }
 
 /** Counts the voting members: all of them, the reachable ones, and the size of a quorum. */
-function countVoters(node: NodePort): { total: number; reachable: number; needed: number } {
+function countVoters(node: V2Node): { total: number; reachable: number; needed: number } {
   const voters = node.members.filter(({ isLearner }) => !isLearner);
   const reachable = voters.filter(({ id }) => node.isConnected(id)).length;
   return { total: voters.length, reachable, needed: getQuorum(voters.length) };
 }
 
-function summarizeHealth(node: NodePort): [tone: Tone, title: string, detail: string] {
+function summarizeHealth(node: V2Node): [tone: Tone, title: string, detail: string] {
   const { total, reachable, needed } = countVoters(node);
   const reach = `${getDisplayName(node, node.memberId)} reaches ${reachable} of ${plural(total, "voting member")}. A quorum needs ${needed}.`;
   if (node.leader === 0n) return ["bad", "No leader: writes are unavailable", reach];
@@ -114,7 +114,7 @@ function summarizeHealth(node: NodePort): [tone: Tone, title: string, detail: st
 }
 
 /** Returns the steps to take about missing members or a missing leader. */
-function renderRepairSteps(node: NodePort): readonly Markup[] {
+function renderRepairSteps(node: V2Node): readonly Markup[] {
   if (node.leader !== 0n && node.members.every(({ id }) => node.isConnected(id))) return [];
   const [own] = node.members.find(({ id }) => id === node.memberId)?.clientUrls ?? [];
   if (own === undefined) return [html`<p>${renderAdvice(node)}</p>`];
@@ -124,7 +124,7 @@ function renderRepairSteps(node: NodePort): readonly Markup[] {
   ];
 }
 
-function renderAdvice(node: NodePort): Markup {
+function renderAdvice(node: V2Node): Markup {
   const { reachable, needed } = countVoters(node);
   if (reachable < needed)
     return html`Start the unreachable members. If they are permanently lost, <a href="docs/cluster/lost-quorum">recover from lost quorum</a>.`;
@@ -133,7 +133,7 @@ function renderAdvice(node: NodePort): Markup {
   return html`Start each unreachable member, or <a href="docs/cluster/members">replace it</a> if it is permanently lost.`;
 }
 
-function getDisplayName(node: NodePort, id: bigint): string {
+function getDisplayName(node: V2Node, id: bigint): string {
   const name = node.members.find((member) => member.id === id)?.name ?? "";
   return name === "" ? formatId(id) : name;
 }
@@ -154,7 +154,7 @@ function renderMemberRow(member: Member, view: StatusView): Markup {
   return html`<li><span><b>${name}</b> <span class="hint">${note}</span></span>${renderRoleBadge(member, node)}<span class="url">${clientUrls.join(" ")}</span><span class="hint version">${version ?? "Version unknown"}</span>${renderLag(id, view)}</li>`;
 }
 
-function renderRoleBadge({ id, name, isLearner }: Member, node: NodePort): Markup {
+function renderRoleBadge({ id, name, isLearner }: Member, node: V2Node): Markup {
   if (!node.isConnected(id))
     return name === "" ? badge("pending", "Not started") : badge("bad", "Unreachable");
   if (isLearner) return badge("pending", "Learner");

@@ -22,9 +22,9 @@ import { getRelativeRoot, type Link, type Page, renderPageResponse } from "#wire
 import { parseForm } from "#wire/web/parse-form.ts";
 import { banner } from "#wire/web/status.ts";
 import { IncomingRequest } from "../http/request.ts";
-import type { NodePort } from "../v2/node-port.ts";
+import type { V2Node } from "../v2/v2-node.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
-import type { V3NodePort } from "../v3/node-port.ts";
+import type { V3Node } from "../v3/v3-node.ts";
 import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import { KEY_LENGTH_MAX, type KeyAccess, KeyAccessError } from "./key-access.ts";
 import {
@@ -42,8 +42,8 @@ import { type V2Access, V2Keys } from "./v2-keys.ts";
 import { V3Keys } from "./v3-keys.ts";
 
 export interface UiOptions extends InProcessClientOptions {
-  readonly node: NodePort;
-  readonly v3: V3NodePort;
+  readonly node: V2Node;
+  readonly v3: V3Node;
   /** Collects the reports of the members that respond, by member ID. Never rejects. */
   readonly reports: () => Promise<StatusView["reports"]>;
   /** `--ui-write`. */
@@ -68,7 +68,7 @@ const STATUS = "status";
 
 export class Ui {
   readonly #options: UiOptions;
-  readonly #node: NodePort;
+  readonly #node: V2Node;
   readonly #v2: V2Access | undefined;
   readonly #links: readonly Link[];
   readonly #listener: ReturnType<typeof getRequestListener>;

@@ -7,7 +7,7 @@ import { cleanMuxPath } from "../http/go-path.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Authorizer } from "../v2/auth/authorizer.ts";
 import { CLIENT_KEYS_ROOT, KEYS_PREFIX, type KeysHandler } from "../v2/keys.ts";
-import type { NodePort } from "../v2/node-port.ts";
+import type { V2Node } from "../v2/v2-node.ts";
 import { nowNanoseconds } from "../v2/wall-clock.ts";
 import {
   type FolderListing,
@@ -28,11 +28,11 @@ export interface V2Access {
  * permissions, or reach the store's internal keys.
  */
 export class V2Keys implements KeyAccess {
-  readonly #node: NodePort;
+  readonly #node: V2Node;
   readonly #v2: V2Access;
   readonly #request: ApiRequest;
 
-  constructor(node: NodePort, v2: V2Access, request: ApiRequest) {
+  constructor(node: V2Node, v2: V2Access, request: ApiRequest) {
     this.#node = node;
     this.#v2 = v2;
     this.#request = request;

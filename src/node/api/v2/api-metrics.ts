@@ -9,7 +9,7 @@ import type { OperationCount } from "#etcd/state/v2store/statistics.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
-import { isLearner, type NodePort } from "./node-port.ts";
+import { isLearner, type V2Node } from "./v2-node.ts";
 
 export interface ApiMetrics {
   /** Counts a valid and authorized request for keys. @param method The HTTP method, or `QGET`. */
@@ -20,7 +20,7 @@ export interface ApiMetrics {
   recordHealthCheck(type: string, name: string, succeeded: boolean): void;
 }
 
-export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics {
+export function createApiMetrics(registry: Registry, node: V2Node): ApiMetrics {
   const metrics = new Metrics(registry);
   registerProcessMetrics(registry);
   registerNodeGauges(metrics, node);
@@ -79,7 +79,7 @@ export function createApiMetrics(registry: Registry, node: NodePort): ApiMetrics
   };
 }
 
-function registerNodeGauges(metrics: Metrics, node: NodePort): void {
+function registerNodeGauges(metrics: Metrics, node: V2Node): void {
   const { memberId } = node;
   const gauge = metrics.computedGauge.bind(metrics);
   /** Registers a gauge that is always 1 and carries its information in a label. */
@@ -129,7 +129,7 @@ function registerNodeGauges(metrics: Metrics, node: NodePort): void {
   );
 }
 
-function registerStoreMetrics(registry: Registry, node: NodePort): void {
+function registerStoreMetrics(registry: Registry, node: V2Node): void {
   const metrics = new Metrics(registry, "etcd_debugging_store_");
   const registerByAction = (kind: "reads" | "writes", help: string, failedHelp: string): void => {
     const read = (value: (count: OperationCount) => number) => (): MetricSample[] =>

@@ -58,12 +58,12 @@ import { createHealth, createHealthChecks, createRangeProbe, createV2Probe } fro
 import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
 import { createLogLevelHandler } from "./log-level.ts";
 import { MembersHandler } from "./members.ts";
-import type { NodePort } from "./node-port.ts";
+import type { V2Node } from "./v2-node.ts";
 
 type RequestListener = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 export interface V2ApiOptions {
-  readonly node: NodePort;
+  readonly node: V2Node;
   /** `--enable-v2`. If false, `/v2/*` returns 404. */
   readonly enableV2: boolean;
   /** `--cors`. */
@@ -294,7 +294,7 @@ function createRouter(routes: Routes): RegExpRouter<Handler> {
 }
 
 /** Source: etcd `server/etcdserver/api/v2http/client.go`. */
-function createV2Routes(node: NodePort, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
+function createV2Routes(node: V2Node, store: V2AuthStore, authorizer: Authorizer, logger: Logger): Routes {
   const members = new MembersHandler(node, authorizer, logger);
   const auth = new AuthRoutes(store, authorizer, node.clusterId, logger);
   return [
@@ -310,7 +310,7 @@ function createV2Routes(node: NodePort, store: V2AuthStore, authorizer: Authoriz
 }
 
 /** Source: etcd `server/etcdserver/api/etcdhttp/version.go`. */
-function createVersion(node: NodePort): Handler {
+function createVersion(node: V2Node): Handler {
   return ({ method }) => {
     if (method !== "GET") return methodNotAllowed("GET");
     const { serverVersion: etcdserver, clusterVersion } = node;
@@ -324,7 +324,7 @@ function createVersion(node: NodePort): Handler {
 }
 
 /** Serves `/v2/machines`: the client URLs of all members, sorted. */
-function createMachines(node: NodePort): Handler {
+function createMachines(node: V2Node): Handler {
   return ({ method }) => {
     if (method !== "GET" && method !== "HEAD") return methodNotAllowed("GET,HEAD");
     const urls = node.members.flatMap(({ clientUrls }) => clientUrls);

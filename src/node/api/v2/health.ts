@@ -10,7 +10,7 @@ import { getParameterValues } from "../http/go-query.ts";
 import type { Handler } from "../http/request.ts";
 import { type ApiResponse, methodNotAllowed, plainError, textResponse } from "../http/response.ts";
 import type { ApiMetrics } from "./api-metrics.ts";
-import { isLearner, type NodePort } from "./node-port.ts";
+import { isLearner, type V2Node } from "./v2-node.ts";
 
 /** How long the probe of the v2 API may take. */
 const PROBE_MS = 1000;
@@ -19,7 +19,7 @@ const PROBE_MS = 1000;
 type Probe = (serializable: boolean) => Promise<string | undefined>;
 
 export interface HttpHealthOptions {
-  readonly node: NodePort;
+  readonly node: V2Node;
   readonly metrics: ApiMetrics;
   readonly logger: Logger;
 }
@@ -52,7 +52,7 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealth
  * Returns a probe that reads through the log. If the cluster cannot accept v2 entries, it does a linearizable read
  * instead.
  */
-export function createV2Probe(node: NodePort): Probe {
+export function createV2Probe(node: V2Node): Probe {
   const read = async (): Promise<unknown> => {
     try {
       return await node.propose({ ...EMPTY_REQUEST, method: "QGET", path: "" }, PROBE_MS);
@@ -65,7 +65,7 @@ export function createV2Probe(node: NodePort): Probe {
 }
 
 /** Returns a probe that does a linearizable read. With `serializable`, the probe always succeeds. */
-export function createRangeProbe(node: NodePort): Probe {
+export function createRangeProbe(node: V2Node): Probe {
   return async (serializable) =>
     serializable ? undefined : describeFailure("RANGE ERROR:", node.linearize());
 }

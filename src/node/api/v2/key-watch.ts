@@ -14,13 +14,13 @@ import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import type { V2Watch } from "#etcd/state/v2store/watcher-hub.ts";
 import type { Request } from "#wire/proto/request.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
-import type { NodePort } from "./node-port.ts";
+import type { V2Node } from "./v2-node.ts";
 
 /** The limit on events queued for a slow client. Exceeding it ends the stream, as it does in etcd. */
 const WAITING_MAX = 100;
 
 export function watchKey(
-  { store }: NodePort,
+  { store }: V2Node,
   request: Omit<Request, "id">,
   buildHeaders: (startIndex: number) => HeaderList,
 ): StreamResponse | V2Error {

@@ -29,7 +29,7 @@ import type { ApiMetrics } from "./api-metrics.ts";
 import type { Authorizer } from "./auth/authorizer.ts";
 import { type KeyMethod, type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { watchKey } from "./key-watch.ts";
-import type { NodePort } from "./node-port.ts";
+import type { V2Node } from "./v2-node.ts";
 import { nowNanoseconds, ttlStartNanoseconds } from "./wall-clock.ts";
 
 export const KEYS_PREFIX = "/v2/keys";
@@ -42,7 +42,7 @@ const METHODS: ReadonlySet<string> = new Set(["HEAD", "GET", "PUT", "POST", "DEL
 const ALLOW = [...METHODS].join(",");
 
 export interface KeysOptions {
-  readonly node: NodePort;
+  readonly node: V2Node;
   readonly authorizer: Authorizer;
   readonly metrics: ApiMetrics;
   readonly logger: Logger;
@@ -58,7 +58,7 @@ export interface KeysReply {
 }
 
 export class KeysHandler {
-  readonly #node: NodePort;
+  readonly #node: V2Node;
   readonly #authorizer: Authorizer;
   readonly #metrics: ApiMetrics;
   readonly #clusterHeaders: HeaderList;

@@ -19,18 +19,18 @@ import {
 import { parsePeerUrls } from "../peer-urls.ts";
 import type { Authorizer } from "./auth/authorizer.ts";
 import { findJsonField, getGoKindName, isObject, parseSingleJsonValue } from "./json-value.ts";
-import type { NodePort } from "./node-port.ts";
+import type { V2Node } from "./v2-node.ts";
 
 const PREFIX = "/v2/members";
 const METHODS = ["GET", "POST", "DELETE", "PUT"];
 
 export class MembersHandler {
-  readonly #node: NodePort;
+  readonly #node: V2Node;
   readonly #authorizer: Authorizer;
   readonly #clusterHeaders: HeaderList;
   readonly #logger: Logger;
 
-  constructor(node: NodePort, authorizer: Authorizer, logger: Logger) {
+  constructor(node: V2Node, authorizer: Authorizer, logger: Logger) {
     this.#node = node;
     this.#authorizer = authorizer;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];

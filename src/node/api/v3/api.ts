@@ -38,9 +38,9 @@ export interface V3Api {
 }
 
 /** Builds the method table. It also registers the API's metrics, and starts a timer that `close` stops. */
-export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
+export function createV3Api({ operations, ...options }: V3ApiOptions): V3Api {
   const { tokens, clientCertAuth, registry, isExtensive, slowCallMs } = options;
-  const { node } = ports;
+  const { node } = operations;
   const logger = options.logger.named("node/api/v3");
   const callLogger = options.logger.named("node/api/v3/grpc-metrics");
   const metrics = createGrpcMetrics(registry, isExtensive, callLogger, slowCallMs);
@@ -48,7 +48,7 @@ export function createV3Api({ ports, ...options }: V3ApiOptions): V3Api {
   const timers = new RequestTimers(registry, node);
   const context: V3Context = {
     ...options,
-    ...ports,
+    ...operations,
     authenticator,
     proposer: new Proposer(node, authenticator, timers),
     passwords: new Passwords(options.bcryptCost),

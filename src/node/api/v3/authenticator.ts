@@ -11,7 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 const BEARER = "Bearer ";
 
@@ -21,7 +21,7 @@ export function getAuthToken(call: ServerCall): string | undefined {
 }
 
 export interface AuthenticatorOptions {
-  readonly node: V3NodePort;
+  readonly node: V3Node;
   readonly tokens: AuthTokens;
   /** `--client-cert-auth`: a client without a token is identified by its certificate. */
   readonly clientCertAuth: boolean;

@@ -9,15 +9,15 @@ import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { adaptErrorToRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { GrpcMetrics } from "./grpc-metrics.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 export class CallChecks {
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
   readonly #metrics: GrpcMetrics;
   /** The last cluster version that passed the check. */
   #checkedVersion: string | undefined = undefined;
 
-  constructor(node: V3NodePort, metrics: GrpcMetrics) {
+  constructor(node: V3Node, metrics: GrpcMetrics) {
     this.#node = node;
     this.#metrics = metrics;
   }

@@ -5,7 +5,7 @@ import type { Steps } from "#lib/limits/steps.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import type { EncodedMessage } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 /**
  * Thrown if a snapshot replaces the keyspace during a read. The read can start again, because the new keyspace is more
@@ -22,12 +22,12 @@ const HOLD_MS = 60_000;
 /** Delays compactions from its creation until `release`, or for `HOLD_MS`. */
 export class CompactionHold {
   readonly kv: KeySpace;
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
   readonly #compactRevision: number;
   #release: (() => void) | undefined;
   readonly #timer = setTimeout(() => this.release(), HOLD_MS).unref();
 
-  constructor(node: V3NodePort) {
+  constructor(node: V3Node) {
     this.#node = node;
     this.kv = node.machine.kv;
     this.#compactRevision = this.kv.compactRevision;

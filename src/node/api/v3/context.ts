@@ -5,11 +5,11 @@ import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import type { Passwords } from "../passwords.ts";
 import type { Authenticator } from "./authenticator.ts";
-import type { V3Ports } from "./node-port.ts";
 import type { OpenStreams } from "./open-streams.ts";
 import type { Proposer } from "./proposer.ts";
 import type { RequestTimers } from "./request-timers.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
+import type { V3Operations } from "./v3-node.ts";
 
 /** The gRPC message limit exceeds `--max-request-bytes` by this much (etcd `grpcOverheadBytes`). */
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
@@ -23,7 +23,7 @@ type Setting =
   | "slowCallMs";
 
 export interface V3ApiOptions extends Pick<V3Config, Setting> {
-  readonly ports: V3Ports;
+  readonly operations: V3Operations;
   readonly tokens: AuthTokens;
   /** `--client-cert-auth`: a client without a token is identified by its certificate. */
   readonly clientCertAuth: boolean;
@@ -37,7 +37,7 @@ export interface V3ApiOptions extends Pick<V3Config, Setting> {
   readonly logger: Logger;
 }
 
-export interface V3Context extends Omit<V3ApiOptions, "ports">, V3Ports {
+export interface V3Context extends Omit<V3ApiOptions, "operations">, V3Operations {
   readonly authenticator: Authenticator;
   readonly proposer: Proposer;
   readonly passwords: Passwords;

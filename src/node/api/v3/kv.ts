@@ -55,7 +55,7 @@ import {
 } from "./kv-responses.ts";
 import { sendLongRange } from "./long-range.ts";
 import type { MethodTable } from "./method-table.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 type EncodedResponse = EncodedMessage | Promise<EncodedMessage>;
 
@@ -64,7 +64,7 @@ type EncodedResponse = EncodedMessage | Promise<EncodedMessage>;
  */
 export class Kv {
   readonly #context: V3Context;
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
   readonly #isStrict = (): boolean => isVersionAtLeast(this.#node.serverVersion, "3.6");
 
   constructor(context: V3Context) {

@@ -3,7 +3,7 @@
  * end after a period without one. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go` (monitorLeader).
  */
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 /**
  * How many election timeouts may pass without a leader before streams are ended. Reconnecting costs more than a short
@@ -17,14 +17,14 @@ export interface OpenStream {
 }
 
 export class OpenStreams {
-  readonly #node: Pick<V3NodePort, "leader">;
+  readonly #node: Pick<V3Node, "leader">;
   readonly #timer: NodeJS.Timeout;
   /** Maps each stream to whether it requires a leader. */
   readonly #streams = new Map<OpenStream, boolean>();
   #leaderless = 0;
   #isClosed = false;
 
-  constructor(node: Pick<V3NodePort, "leader" | "electionTimeoutMs">) {
+  constructor(node: Pick<V3Node, "leader" | "electionTimeoutMs">) {
     this.#node = node;
     this.#timer = setInterval(() => this.#checkLeader(), node.electionTimeoutMs);
     this.#timer.unref();

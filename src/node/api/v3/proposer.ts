@@ -13,8 +13,8 @@ import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "#wire/p
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Authenticator } from "./authenticator.ts";
-import type { V3NodePort } from "./node-port.ts";
 import type { RequestTimers } from "./request-timers.ts";
+import type { V3Node } from "./v3-node.ts";
 
 /**
  * Entries of these kinds are quick to apply, or their methods estimate the time. Any other kind may read a whole table
@@ -23,11 +23,11 @@ import type { RequestTimers } from "./request-timers.ts";
 const FREQUENT: ReadonlySet<V3Kind> = new Set(["put", "deleteRange", "txn", "leaseGrant", "leaseRevoke"]);
 
 export class Proposer {
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
   readonly #authenticator: Authenticator;
   readonly #timers: RequestTimers;
 
-  constructor(node: V3NodePort, authenticator: Authenticator, timers: RequestTimers) {
+  constructor(node: V3Node, authenticator: Authenticator, timers: RequestTimers) {
     this.#node = node;
     this.#authenticator = authenticator;
     this.#timers = timers;

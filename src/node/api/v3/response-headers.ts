@@ -1,11 +1,11 @@
 /** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 export class ResponseHeaders {
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
 
-  constructor(node: V3NodePort) {
+  constructor(node: V3Node) {
     this.#node = node;
   }
 

@@ -8,7 +8,7 @@ import { Metrics } from "#lib/metrics.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { V3Context } from "./context.ts";
-import type { V3NodePort } from "./node-port.ts";
+import type { V3Node } from "./v3-node.ts";
 
 export function registerV3Metrics(context: V3Context): void {
   const metrics = new Metrics(context.registry, "etcd_");
@@ -21,7 +21,7 @@ export function registerV3Metrics(context: V3Context): void {
 }
 
 /** Source: etcd `server/etcdserver/api/membership/metrics.go`, `server/etcdserver/apply/metrics.go`. */
-function registerSince36(metrics: Metrics, node: V3NodePort): void {
+function registerSince36(metrics: Metrics, node: V3Node): void {
   const since36 = <T>(items: readonly T[]): readonly T[] =>
     isVersionAtLeast(node.serverVersion, "3.6") ? items : [];
   metrics.computedGauge(

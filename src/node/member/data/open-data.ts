@@ -11,7 +11,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder.ts";
 import type { V3Machine, V3Options } from "#etcd/state/v3-machine.ts";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
-import type { Wal } from "#etcd/wal/ports.ts";
+import type { Wal } from "#etcd/wal/interfaces.ts";
 import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";

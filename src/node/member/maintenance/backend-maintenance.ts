@@ -4,7 +4,7 @@ import type { V3Config } from "#etcd/config/v3-config.ts";
 import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { DatabaseCopy, DatabasePort, KvHash } from "#node/api/v3/node-port.ts";
+import type { DatabaseCopy, DatabaseOperations, KvHash } from "#node/api/v3/v3-node.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -27,7 +27,7 @@ export interface BackendMaintenanceOptions {
   readonly logger: Logger;
 }
 
-export class BackendMaintenance implements DatabasePort {
+export class BackendMaintenance implements DatabaseOperations {
   isDefragmenting = false;
   readonly watches: WatchHub;
   readonly hashes: KeyspaceHashes;

@@ -8,7 +8,7 @@ import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { BackendView } from "#etcd/storage/backend.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import type { KeyspaceHash } from "#node/peer/ports.ts";
+import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import type { DatabaseReads } from "./database-reads.ts";
 
 /** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { MachineDisk, type MachineDiskOptions } from "#agent/real-disk.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { buildFoundingEntries, foundCluster } from "#etcd/members/founding.ts";
-import type { Wal } from "#etcd/wal/ports.ts";
+import type { Wal } from "#etcd/wal/interfaces.ts";
 import { createWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";

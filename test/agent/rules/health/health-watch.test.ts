@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type HealthPort, HealthWatch } from "#agent/rules/health/health-watch.ts";
+import { type HealthIo, HealthWatch } from "#agent/rules/health/health-watch.ts";
 import { member } from "#test/discovery/support/signed-messages.ts";
 
 test.for([
@@ -14,7 +14,7 @@ test.for([
   const members = [1, 2, 3, 4].map((n) => member(n));
   const seen = members.map(({ id }, at) => ({ id, result: results.split(" ")[at] }));
   const port = { id: "a1", clusterId: "c1", check: () => Promise.resolve(seen), date: () => 0 };
-  const watch = new HealthWatch(port as unknown as HealthPort);
+  const watch = new HealthWatch(port as unknown as HealthIo);
   watch.advance(60_000);
   expect((await watch.detectOutage({ members }))?.isOutage).toBe(isOutage);
 });

@@ -163,5 +163,5 @@ test("a member does not replay an old --wal-dir over a restored snapshot", async
   symlinkSync(newLog, memberPath("wal"));
   const restored = await lab.start(place, failIfBootstrapped, ["--wal-dir", newLog]);
   await restored.ready;
-  expect(readMembers(restored.v3.node.machine.backend)).toEqual(restored.port.members);
+  expect(readMembers(restored.v3.node.machine.backend)).toEqual(restored.v2.members);
 });

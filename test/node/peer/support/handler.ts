@@ -1,8 +1,8 @@
 /** The peer handler of a fake member. */
 import { createServer } from "node:http";
 import { silentLogger } from "#lib/log/logger.ts";
+import type { PeerHandlerOptions } from "#node/peer/interfaces.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
-import type { PeerHandlerOptions } from "#node/peer/ports.ts";
 import { NO_LEASES } from "./leases.ts";
 import { listen } from "./serve.ts";
 

@@ -5,8 +5,8 @@ import { buildFoundingEntries, type FoundedCluster, foundCluster } from "#etcd/m
 import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import type { PeerSink } from "#node/peer/interfaces.ts";
 import { createPeerHandler } from "#node/peer/peer-handler.ts";
-import type { PeerSink } from "#node/peer/ports.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { PeerTransport } from "#node/peer/transport.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";

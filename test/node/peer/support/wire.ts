@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { inspect } from "node:util";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { PeerSink, PeerTransportOptions } from "#node/peer/ports.ts";
+import type { PeerSink, PeerTransportOptions } from "#node/peer/interfaces.ts";
 import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import { PeerStats } from "#node/peer/stats.ts";
 import { PeerTransport } from "#node/peer/transport.ts";

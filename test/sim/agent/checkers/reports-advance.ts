@@ -1,5 +1,5 @@
 /** Neither the token nor a machine goes back to an older report, and only a recovered cluster takes the token over. */
-import type { TokenPort } from "#agent/token/token-reader.ts";
+import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import { isNewerReport, type Report } from "#wire/signed/messages.ts";
 import { type Entry, findEntry } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
@@ -32,7 +32,7 @@ export function checkAcceptedReport(world: World, before: Report | undefined, af
  * Checks each report that a machine signs against the previous report that it signed, and against the report that was
  * on its disk when it started.
  */
-export function watchReports(host: Host, token: TokenPort): TokenPort {
+export function watchReports(host: Host, token: SignedTokenCalls): SignedTokenCalls {
   const { world, name, volume } = host;
   const post = token.post.bind(token);
   let known: Report | undefined = volume.memory.report;

@@ -11,7 +11,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import { parseFirstJsonValue } from "../json-value.ts";
-import type { NodePort } from "../node-port.ts";
+import type { V2Node } from "../v2-node.ts";
 import { nowNanoseconds } from "../wall-clock.ts";
 import {
   decodeRole,
@@ -47,12 +47,12 @@ export class AuthStoreError extends Error {
  * V2AuthError, AuthStoreError or ApiError.
  */
 export class V2AuthStore {
-  readonly #node: NodePort;
+  readonly #node: V2Node;
   readonly #passwords: Passwords;
   readonly #logger: Logger;
   #hasDirectories = false;
 
-  constructor(node: NodePort, passwords: Passwords, logger: Logger) {
+  constructor(node: V2Node, passwords: Passwords, logger: Logger) {
     this.#node = node;
     this.#passwords = passwords;
     this.#logger = logger;

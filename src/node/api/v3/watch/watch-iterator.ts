@@ -8,8 +8,8 @@ import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import { chargeHeldBytes } from "../hold-request.ts";
-import type { V3NodePort } from "../node-port.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";
+import type { V3Node } from "../v3-node.ts";
 
 export interface EventBatch {
   /** The store's revision when the events were delivered. */
@@ -21,7 +21,7 @@ export type WatchRange = Pick<WatchOptions, "key" | "rangeEnd" | "startRevision"
 
 /** The owner of an iterator must call `close`. */
 export class WatchIterator implements WatchReceiver, OpenStream {
-  readonly #node: V3NodePort;
+  readonly #node: V3Node;
   readonly #streams: OpenStreams;
   readonly #call: ServerCall;
   readonly #watch: Watch;

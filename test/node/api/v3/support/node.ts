@@ -8,7 +8,7 @@ import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
 import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import { V3Machine } from "#etcd/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { DatabaseCopy, LeaseTimes, V3NodePort } from "#node/api/v3/node-port.ts";
+import type { DatabaseCopy, LeaseTimes, V3Node } from "#node/api/v3/v3-node.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
@@ -22,7 +22,7 @@ export interface TestNodeOptions {
   readonly tokens?: AuthTokens;
 }
 
-export class TestNode implements V3NodePort {
+export class TestNode implements V3Node {
   readonly memberId: bigint = MEMBER_ID;
   readonly clusterId: bigint = 0xcdf818194e3a8c32n;
   readonly requestTimeoutMs = 7000;

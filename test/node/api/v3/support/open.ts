@@ -25,7 +25,7 @@ export interface Opened {
   readonly logged: string[];
 }
 
-type Options = Partial<Omit<V3ApiOptions, "ports" | "tokens" | "registry" | "logger">> & TestNodeOptions;
+type Options = Partial<Omit<V3ApiOptions, "operations" | "tokens" | "registry" | "logger">> & TestNodeOptions;
 
 export function openApi(options: Options = {}): Opened {
   const node = new TestNode(options);
@@ -42,7 +42,7 @@ export function openApi(options: Options = {}): Opened {
     slowCallMs: 300,
     isExtensive: false,
     ...options,
-    ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
+    operations: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
     tokens: node.tokens,
     registry,
     logger: createLogger("debug", (line) => logged.push(line)),

@@ -40,7 +40,7 @@ export async function serveV3(
     slowCallMs: 300,
     isExtensive: false,
     ...options,
-    ports: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
+    operations: { node, leases: node, cluster: node, database: node, leadership: node, downgrades: node },
     tokens: node.tokens,
     registry,
     logger,

@@ -1,5 +1,5 @@
 /**
- * The port through which the v2 API uses a member. Tests implement it without a cluster. No operation hangs: each ends
+ * The interface through which the v2 API uses a member. Tests implement it without a cluster. No operation hangs: each ends
  * with a result or an `ApiError`.
  */
 
@@ -18,7 +18,7 @@ export interface RaftStatus {
   readonly progress: ReadonlyMap<bigint, { readonly match: number }>;
 }
 
-export interface NodePort extends ApiMemberStatus {
+export interface V2Node extends ApiMemberStatus {
   /** The applied tree, for local reads and watches only. */
   readonly store: TreeStore;
   /** The names of the active alarms (`NOSPACE`, `CORRUPT`). */
@@ -40,7 +40,7 @@ export interface NodePort extends ApiMemberStatus {
   linearize(timeoutMs?: number): Promise<void>;
 
   /**
-   * The three membership methods work as in `ClusterPort`, but throw ApiError notPermitted while v3 auth is enabled.
+   * The three membership methods work as in `ClusterOperations`, but throw ApiError notPermitted while v3 auth is enabled.
    */
   addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member>;
   removeMember(id: bigint): Promise<void>;
@@ -54,6 +54,6 @@ export interface NodePort extends ApiMemberStatus {
   };
 }
 
-export function isLearner({ members, memberId }: NodePort): boolean {
+export function isLearner({ members, memberId }: V2Node): boolean {
   return members.find(({ id }) => id === memberId)?.isLearner ?? false;
 }

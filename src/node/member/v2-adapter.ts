@@ -1,4 +1,4 @@
-/** Implements the v2 API's port: etcd's v2 statistics, and the checks that only v2 requests need. */
+/** Implements `V2Node`: etcd's v2 statistics, and the checks that only v2 requests need. */
 
 import type { Member } from "#etcd/members/member.ts";
 import type { Event } from "#etcd/state/v2store/event.ts";
@@ -6,16 +6,16 @@ import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";
 import type { Request } from "#wire/proto/request.ts";
-import { type NodePort, type RaftStatus } from "../api/v2/node-port.ts";
+import { type RaftStatus, type V2Node } from "../api/v2/v2-node.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { Engine } from "./engine.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import { ReplicaView } from "./replica-view.ts";
 import { type V2Support, v2UnsupportedError } from "./v2-support.ts";
 
-export class V2Port extends ReplicaView implements NodePort {
+export class V2Adapter extends ReplicaView implements V2Node {
   readonly store: TreeStore;
-  readonly stats: NodePort["stats"];
+  readonly stats: V2Node["stats"];
   readonly #engine: Engine;
   readonly #changes: MemberChanges;
   readonly #support: V2Support;

@@ -1,5 +1,5 @@
 /**
- * The ports through which the v3 API uses a member. Tests implement them without a cluster. No operation hangs: each
+ * The interfaces through which the v3 API uses a member. Tests implement them without a cluster. No operation hangs: each
  * ends with a result or an error. The API itself handles client deadlines and disconnects.
  */
 
@@ -10,17 +10,17 @@ import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 
-export interface V3Ports {
-  readonly node: V3NodePort;
-  readonly leases: LeasePort;
-  readonly cluster: ClusterPort;
-  readonly database: DatabasePort;
-  readonly leadership: LeadershipPort;
-  readonly downgrades: DowngradePort;
+export interface V3Operations {
+  readonly node: V3Node;
+  readonly leases: LeaseOperations;
+  readonly cluster: ClusterOperations;
+  readonly database: DatabaseOperations;
+  readonly leadership: LeadershipOperations;
+  readonly downgrades: DowngradeOperations;
 }
 
 /** The replicated state, which every service uses: read it, watch it, or propose a change. */
-export interface V3NodePort extends ApiMemberStatus {
+export interface V3Node extends ApiMemberStatus {
   /** The index of the last applied entry. */
   readonly applied: number;
   readonly isLeader: boolean;
@@ -52,7 +52,7 @@ export interface V3NodePort extends ApiMemberStatus {
 }
 
 /** A follower forwards both requests to the leader. Both throw RpcError. */
-export interface LeasePort {
+export interface LeaseOperations {
   /** Renews a lease. Returns the new TTL in seconds, or 0 if the lease does not exist. */
   leaseKeepAlive(id: bigint): Promise<number>;
   leaseTimeToLive(id: bigint, withKeys: boolean): Promise<LeaseTimes>;
@@ -67,7 +67,7 @@ export interface LeaseTimes {
   readonly keys: readonly Uint8Array[];
 }
 
-export interface ClusterPort {
+export interface ClusterOperations {
   /** @throws ApiError notEnoughStarted, unhealthy, idExists, peerUrlExists, … */
   addMember(peerUrls: readonly string[], isLearner: boolean): Promise<Member>;
   /** @throws ApiError idNotFound, idRemoved, notEnoughStarted, unhealthy, … */
@@ -85,7 +85,7 @@ export interface ClusterPort {
  * This member's database. Hashes and snapshots are queued, and `signal` cancels an operation that has not started yet.
  * They throw RpcError tooManyRequests, stopped or unknown (a storage failure), or the reason of `signal`.
  */
-export interface DatabasePort {
+export interface DatabaseOperations {
   readonly isDefragmenting: boolean;
   /** Resolves when the revisions compacted up to `revision` are removed, or when the member stops. */
   waitCompacted(revision: number): Promise<void>;
@@ -121,7 +121,7 @@ export interface DatabaseCopy {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-export interface LeadershipPort {
+export interface LeadershipOperations {
   /**
    * Transfers the leadership, and resolves when `to` is the leader.
    * @param signal Ends the wait, but not the transfer.
@@ -130,7 +130,7 @@ export interface LeadershipPort {
   transferLeadership(to: bigint, signal: AbortSignal): Promise<void>;
 }
 
-export interface DowngradePort {
+export interface DowngradeOperations {
   /** For example `3.5.0`. Empty unless a downgrade is enabled. */
   readonly downgradeTarget: string;
   /**

@@ -1,4 +1,4 @@
-/** The v3 ports of whole members, with real files and sockets. */
+/** The v3 operations of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { SegmentFile } from "#etcd/wal/segment-file.ts";
@@ -83,8 +83,8 @@ describe("one member", () => {
       return blocking.mock.calls.length > 0;
     };
     expect(await isBlockingWith(() => range(node, "k"))).toBe(false);
-    expect(await isBlockingWith(() => node.port.store.get("/", false, false, 0n))).toBe(false);
-    expect(await isBlockingWith(() => node.port.store.get("/2/enabled", false, false, 0n))).toBe(true);
+    expect(await isBlockingWith(() => node.v2.store.get("/", false, false, 0n))).toBe(false);
+    expect(await isBlockingWith(() => node.v2.store.get("/2/enabled", false, false, 0n))).toBe(true);
     await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 100 });
     expect(await isBlockingWith(() => undefined)).toBe(false);
   });
@@ -212,18 +212,18 @@ describe("one member", () => {
 
   test("rejects v2 membership changes while auth is enabled, because they carry no user", async () => {
     const node = await startOneMember();
-    const { v3, port } = node;
+    const { v3, v2 } = node;
     const root = { username: "root", authRevision: 0 };
     await v3.node.propose("authUserAdd", newAuthUserAddRequest({ name: "root", password: "secret" }));
     await v3.node.propose("authUserGrantRole", { user: "root", role: "root" });
     await v3.node.propose("authEnable", {});
     const rejection = "auth: user name is empty";
-    await expect(port.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(rejection);
-    await expect(port.updateMember(port.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(rejection);
-    await expect(port.removeMember(port.memberId)).rejects.toThrow(rejection);
+    await expect(v2.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(rejection);
+    await expect(v2.updateMember(v2.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(rejection);
+    await expect(v2.removeMember(v2.memberId)).rejects.toThrow(rejection);
     await v3.node.propose("authDisable", {}, root);
-    await port.addMember(["http://127.0.0.1:1"], false);
-    expect(port.members).toHaveLength(2);
+    await v2.addMember(["http://127.0.0.1:1"], false);
+    expect(v2.members).toHaveLength(2);
   });
 
   test("validates, enables and cancels a downgrade", async () => {
@@ -317,7 +317,7 @@ describe("three members", () => {
       withRpcErrors(follower.v3.cluster.addMember([place.peerUrl, "http://x:1"], true)),
     ).rejects.toBe(RPC_ERRORS.peerUrlExists);
     await leader.v3.node.linearize();
-    expect(leader.port.members).toHaveLength(4);
+    expect(leader.v2.members).toHaveLength(4);
     await expect(follower.v3.cluster.promoteMember(added.id)).rejects.toBe(RPC_ERRORS.learnerNotReady);
     await expect(follower.v3.cluster.promoteMember(1n)).rejects.toBe(RPC_ERRORS.memberNotFound);
     await expect(leader.v3.cluster.promoteMember(leader.v3.node.memberId)).rejects.toBe(

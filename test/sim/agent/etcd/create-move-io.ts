@@ -1,5 +1,5 @@
 /** The calls with which an agent corrects the peer URLs in the member list. Each of them can be cut short. */
-import type { MovePorts } from "#agent/membership/update-peer-urls.ts";
+import type { MoveIo } from "#agent/membership/update-peer-urls.ts";
 import { isParked } from "#agent/rules/membership/decide-move.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -8,7 +8,7 @@ import type { Process } from "../process.ts";
 import type { EtcdMember } from "./etcd-member.ts";
 import { changeMember, toMember } from "./log.ts";
 
-export function createMovePorts(host: Host, process: Process, signal: AbortSignal): MovePorts {
+export function createMoveIo(host: Host, process: Process, signal: AbortSignal): MoveIo {
   const { world, member } = host;
   const { network, random } = world;
   const findLeader = async (urls: readonly string[]): Promise<EtcdMember> => {
