@@ -1,6 +1,6 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
+
 import { isExpectedError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
 import { MachineBackups } from "./backup/machine-backups.ts";
 import type { AskAgent, Machine, MemberProcess } from "./machine.ts";
@@ -114,7 +114,7 @@ export class LocalMachine implements AgentContext {
   };
 
   readonly askAgent: AskAgent = (member) => {
-    const memberId = formatId(member.id);
+    const memberId = member.id;
     // Answer locally only while this machine's member runs. While it is down, this disk may be a copy, and a member
     // with the same ID at another address would be the original.
     if (this.#process !== undefined && this.#identify()?.memberId === memberId) return this.readStatus();
@@ -124,7 +124,7 @@ export class LocalMachine implements AgentContext {
   /** Asks at the member's own addresses, even if this machine runs a member with the same ID. */
   readonly askOtherAgent: AskAgent = async (member) => {
     const { agents, contact } = this.machine;
-    const memberId = formatId(member.id);
+    const memberId = member.id;
     if (sharesUrl(member, contact)) return undefined;
     const queryAgent = async (address: string): Promise<MachineStatus> => {
       const status = await agents.connect(address, this.#signal).status();

@@ -6,16 +6,18 @@
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { AgentApi } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
 import type { Contact } from "./rules/contact.ts";
 import type {
+  ClusterMembers,
   ListedBackup,
   MachineStatus,
   MemberExit,
+  MemberIds,
   MemberStatus,
   StoredData,
 } from "./rules/machine-status.ts";
@@ -140,7 +142,7 @@ export interface Disk {
    * Reads only the IDs, which also works while the member runs. Returns undefined until there is a readable log. Never
    * throws.
    */
-  readIdentity(): (StoredData & { readonly clusterId: string; readonly memberId: string }) | undefined;
+  readIdentity(): (StoredData & MemberIds) | undefined;
   /**
    * Reads all of the data, and fills in `contents`. The member may be running, as long as it has no leader. Unreadable
    * data counts as damaged, with `isUnreadable`.
@@ -222,24 +224,24 @@ export interface AgentNetwork {
 /**
  * Returns the status of the machine that has this member, or undefined if its agent does not respond. Never rejects.
  */
-export type AskAgent = (member: Pick<Member, "id" | "peerUrls">) => Promise<MachineStatus | undefined>;
+export type AskAgent = (
+  member: Pick<ReportedMember, "id" | "peerUrls">,
+) => Promise<MachineStatus | undefined>;
 
 /** Calls the members directly, at their peer and client ports. */
 export interface MemberNetwork {
   /** Returns the member list of each peer that responds. This needs no quorum and no login, so it is only a hint. */
-  readViews(
-    urls: readonly string[],
-  ): Promise<readonly { readonly clusterId: bigint; readonly members: readonly Member[] }[]>;
+  readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]>;
   /** Whether a member with this ID is running, according to its agent or its own metrics. */
-  isServing(member: Member): Promise<boolean>;
+  isServing(member: ReportedMember): Promise<boolean>;
   /** Connects without a certificate to see how the member's URLs are protected. A side that does not answer is absent. */
-  observeProtection(member: Member): Promise<Partial<Protection>>;
+  observeProtection(member: ReportedMember): Promise<Partial<Protection>>;
   /** Returns a client, but does not connect yet. */
   openCluster(location: ClusterLocation): OpenCluster;
 }
 
 export interface ClusterLocation {
-  readonly id: bigint;
+  readonly id: string;
   /** The peer URLs at which to look for the cluster. It is enough if one of them leads to a running member. */
   readonly peerUrls: readonly string[];
   /** Returns the newest peer URLs that this machine has heard of. */
@@ -248,6 +250,6 @@ export interface ClusterLocation {
 
 export interface OpenCluster extends RunningCluster {
   /** Whether `quorate leave` or a shrink has removed the member. */
-  hasLeft(id: bigint): Promise<boolean>;
+  hasLeft(id: string): Promise<boolean>;
   close(): void;
 }

@@ -1,17 +1,18 @@
 /** Implements `Machine` with an agent's settings, real connections and the real clock. */
+
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import {
   PROTECTION_LEVELS,
   type Protection,
@@ -115,7 +116,7 @@ const URLS_MAX = 16;
  * Implements `MemberNetwork.observeProtection`. @param derived The sides on which `access` trusts the derived CA.
  */
 export async function observeProtection(
-  { peerUrls, clientUrls }: Pick<Member, "peerUrls" | "clientUrls">,
+  { peerUrls, clientUrls }: Pick<ReportedMember, "peerUrls" | "clientUrls">,
   access: ClusterAccess,
   derived: Readonly<Record<Side, boolean>>,
 ): Promise<Partial<Protection>> {

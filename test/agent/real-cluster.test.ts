@@ -30,7 +30,6 @@ import { createMachine, createTokenReader, openMemberNetwork } from "#agent/real
 import { JOIN_LOCK_KEY } from "#agent/rules/membership/join-record.ts";
 import { checkHealing, openMaintenance } from "#agent/upkeep/create-upkeep.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -43,7 +42,8 @@ import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { KEY } from "./backup/jobs/stored-machine.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -77,7 +77,7 @@ async function startMachine(name: string, peerUrl: string, ...more: readonly str
     connection.call(method, request, performance.now() + TIMEOUT_MS);
   const { header } = await call(rpc.Maintenance.Status, {});
   const { clusterId, memberId } = must(header, () => "the status has no header");
-  const identity = { clusterId, memberId };
+  const identity = { clusterId: formatId(clusterId), memberId: formatId(memberId) };
   const network = openMemberNetwork(settings, () => Promise.resolve(undefined), signal);
   return {
     ...identity,
@@ -93,7 +93,7 @@ async function startMachine(name: string, peerUrl: string, ...more: readonly str
       const request = rpc.newPutRequest({ key: Buffer.from(key), value: Buffer.alloc(20_000) });
       return (await call(rpc.KV.Put, request)).header?.revision ?? 0;
     },
-    openCluster(id = clusterId): OpenCluster {
+    openCluster(id = identity.clusterId): OpenCluster {
       const cluster = network.openCluster({ id, peerUrls: [peerUrl] });
       onTestFinished(() => cluster.close());
       return cluster;
@@ -139,8 +139,8 @@ describe("a machine that joins", () => {
   test("does not take a member for another one that had its address", async () => {
     const member = must((await a.openCluster().survey()).members[0], () => "the cluster has no member");
     expect(await a.network.isServing(member)).toBe(true);
-    expect(await a.network.isServing({ ...member, id: 7n })).toBe(false);
-    await expect(a.openCluster(7n).survey()).rejects.toThrow(formatId(a.clusterId));
+    expect(await a.network.isServing({ ...member, id: "7" })).toBe(false);
+    await expect(a.openCluster("7").survey()).rejects.toThrow(a.clusterId);
   });
 
   test("sees from the outside that a member has no TLS, and concludes nothing from a closed port", async () => {
@@ -175,7 +175,7 @@ describe("a machine that joins", () => {
   test("has different keys only if the hash of every voter that answers differs from its own", async () => {
     const member = must((await a.openCluster().survey()).members[0], () => "the cluster has no member");
     const silent = { ...member, peerUrls: [await reserveUrl()] };
-    const compare = (...voters: Member[]) => a.openCluster().hasDifferentKeys(member, voters);
+    const compare = (...voters: ReportedMember[]) => a.openCluster().hasDifferentKeys(member, voters);
     expect([await compare(member), await compare(silent)]).toEqual([false, false]);
     vi.spyOn(PeerProbe.prototype, "readHash").mockResolvedValueOnce({
       type: "hash",
@@ -218,13 +218,13 @@ test("a transfer of the leadership reaches the leader with its target", async ()
   const cluster = await a.openLeaderCluster();
   for (const mover of [a.maintenance, cluster]) {
     await mover.moveLeader(a.memberId, TIMEOUT_MS);
-    await expect(mover.moveLeader(7n, TIMEOUT_MS)).rejects.toThrow("bad leader transferee");
+    await expect(mover.moveLeader("7", TIMEOUT_MS)).rejects.toThrow("bad leader transferee");
   }
 });
 
 describe("an agent", () => {
   test("does not connect to another member at its own member's URL", async () => {
-    const connect = createOwnConnector(a.settings, { clusterId: a.clusterId, memberId: 7n }, a.signal);
+    const connect = createOwnConnector(a.settings, { clusterId: a.clusterId, memberId: "7" }, a.signal);
     await expect(connect()).rejects.toMatchObject({ code: "cluster_unavailable" });
   });
 
@@ -240,10 +240,10 @@ describe("an agent", () => {
   test("corrects its member's peer URLs in the cluster's list", async () => {
     const { settings, clusterId, memberId, peerUrl } = a;
     const { members } = await a.call(rpc.Cluster.MemberUpdate, {
-      id: memberId,
+      id: toNumericId(memberId),
       peerUrls: [await reserveUrl()],
     });
-    const own = must(members[0], () => "the cluster has no member");
+    const own = withHexId(must(members[0], () => "the cluster has no member"));
     const { machine } = createMachine(settings, new ChildProgram(a.command, silentLogger), silentLogger);
     const readUrls = async () =>
       (await a.call(rpc.Cluster.MemberList, { linearizable: true })).members[0]?.peerUrls;
@@ -272,7 +272,7 @@ describe("an agent", () => {
     await a.call(rpc.Maintenance.Alarm, alarm);
     expect((await readCluster(a.connection)).alarms).toEqual([{ member: "7", type: "NOSPACE" }]);
     expect((await a.openCluster().survey()).alarm).toBeDefined();
-    await a.maintenance.disarm(7n);
+    await a.maintenance.disarm("7");
     expect((await readCluster(a.connection)).alarms).toEqual([]);
   });
 
@@ -293,7 +293,7 @@ describe("an agent", () => {
     const { clusterId, memberId, settings } = a;
     const info = {
       time: 1e12,
-      clusterId: formatId(clusterId),
+      clusterId,
       generation: 1,
       revision,
       lastEntry: { term, index: 0 },

@@ -2,13 +2,13 @@
  * Simulates a Raft group from one seed. Safety is checked at every step of a phase of faults. Then the faults end, and
  * the group must converge within a bounded time.
  */
-import { isMajority } from "#lib/quorum.ts";
+
 import { LEAVE_JOINT } from "#raft/conf.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { describeMessage } from "../raft/support/script-text.ts";
 import { Violation } from "./checkers/checker.ts";
 import { Clients } from "./clients.ts";
-import { isIn, type Membership } from "./config-model.ts";
+import { isIn, isMajority, type Membership } from "./config-model.ts";
 import { Faults } from "./faults.ts";
 import { FIRST_INDEX, History } from "./history.ts";
 import { CRASH_POINTS, type CrashPoint, type Environment, Member } from "./member.ts";

@@ -11,6 +11,7 @@ import { openSocket } from "#wire/client/dial.ts";
 import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import { formatId, toNumericId } from "#wire/proto/member-id.ts";
 import type { AgentNetwork } from "../machine.ts";
 import { type AgentApi, NoAnswerError } from "../rules/agent-api.ts";
 import type { PeerProbeResult } from "../rules/machine-survey.ts";
@@ -252,9 +253,7 @@ async function readClusterId(socket: Socket, target: DialTarget): Promise<PeerPr
     startRequest({ target, socket, method: "GET", path: "/members", headers }),
   );
   const id = String(response.headers["x-etcd-cluster-id"]);
-  return /^[0-9a-f]{1,16}$/i.test(id)
-    ? { type: "member", clusterId: BigInt(`0x${id}`).toString(16) }
-    : undefined;
+  return /^[0-9a-f]{1,16}$/i.test(id) ? { type: "member", clusterId: formatId(toNumericId(id)) } : undefined;
 }
 
 async function isKeptOpen(target: DialTarget, signal: AbortSignal): Promise<boolean> {

@@ -1,11 +1,12 @@
 /** Connects `BackupSchedule` to a real member and destination. The agent only holds the turn, and child processes do the rest. */
+
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { holdLease } from "#wire/etcd/hold-lease.ts";
-import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { toNumericId } from "#wire/proto/member-id.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import { getAgentFolder } from "../member/data/data-location.ts";
@@ -13,7 +14,7 @@ import { createOwnConnector } from "../member/own-connector.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import type { BackupIo, BackupTurn } from "../rules/backups/backup-schedule.ts";
-import type { ListedBackup } from "../rules/machine-status.ts";
+import type { ListedBackup, MemberIds } from "../rules/machine-status.ts";
 import { readTokenKey } from "../token/open-token.ts";
 import { deriveBackupKeys } from "./backup-format.ts";
 import type { BackupStoreAccess } from "./backup-store.ts";
@@ -32,25 +33,25 @@ const LISTED_MAX = 1000;
 export async function keepBackingUp(
   settings: AgentSettings,
   context: AgentContext,
-  identity: MemberIdentity,
+  identity: MemberIds,
   signal: AbortSignal,
 ): Promise<void> {
   const io = new MemberBackupIo(settings, context, identity, signal);
   await io.removeSnapshot();
   const { intervalMs } = settings.backup;
-  await context.backups.run(io, { clusterId: formatId(identity.clusterId), intervalMs }, signal);
+  await context.backups.run(io, { clusterId: identity.clusterId, intervalMs }, signal);
 }
 
 class MemberBackupIo implements BackupIo {
   readonly #settings: AgentSettings;
   readonly #context: AgentContext;
-  readonly #identity: MemberIdentity;
+  readonly #identity: MemberIds;
   readonly #signal: AbortSignal;
   readonly #connect: () => Promise<MemberConnection>;
   readonly #workFolder: string;
   #listing: { readonly backups: readonly ListedBackup[]; readonly untilMs: number } | undefined;
 
-  constructor(settings: AgentSettings, context: AgentContext, identity: MemberIdentity, signal: AbortSignal) {
+  constructor(settings: AgentSettings, context: AgentContext, identity: MemberIds, signal: AbortSignal) {
     this.#settings = settings;
     this.#context = context;
     this.#identity = identity;
@@ -62,7 +63,7 @@ class MemberBackupIo implements BackupIo {
   async list(): Promise<readonly ListedBackup[]> {
     if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
       return this.#listing.backups;
-    const input = { ...this.#readAccess(), limit: LISTED_MAX, clusterId: formatId(this.#identity.clusterId) };
+    const input = { ...this.#readAccess(), limit: LISTED_MAX, clusterId: this.#identity.clusterId };
     const backups = await runBackupJob("listBackups", input, this.#signal);
     this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
     return backups;
@@ -113,7 +114,7 @@ class MemberBackupIo implements BackupIo {
   async #readPosition(member: MemberConnection, generation: number): ReturnType<BackupTurn["position"]> {
     const { revision, term } = await readClusterHead(member);
     return {
-      clusterId: formatId(this.#identity.clusterId),
+      clusterId: this.#identity.clusterId,
       generation,
       revision,
       lastEntry: { term, index: 0 },
@@ -179,12 +180,12 @@ const TURN_TTL_SECONDS = 10;
  */
 export async function takeTurn(
   member: MemberConnection,
-  clusterId: bigint,
+  clusterId: string,
 ): Promise<(() => Promise<void>) | undefined> {
   const caller: Parameters<typeof holdLease>[0] = {
     call: (method, request, { timeoutMs }) => member.call(method, request, performance.now() + timeoutMs),
   };
-  const grant = holdLease(caller, TURN_TTL_SECONDS, CALL_TIMEOUT_MS, (clusterId >> 1n) | 1n);
+  const grant = holdLease(caller, TURN_TTL_SECONDS, CALL_TIMEOUT_MS, (toNumericId(clusterId) >> 1n) | 1n);
   try {
     const { lost, release } = await grant;
     // Do not revoke a lease that has expired, because another member may have taken the same ID since.

@@ -108,9 +108,7 @@ export class MachineBackups implements BackupKeeper {
   async readRetentionFacts(): Promise<RetentionFacts> {
     const { askAgent, lineage, store, machine } = this.#local;
     const members = store.current.member?.members ?? [];
-    const statuses = await Promise.all(
-      members.map(({ id, peerUrls }) => askAgent({ id: BigInt(`0x${id}`), peerUrls })),
-    );
+    const statuses = await Promise.all(members.map((member) => askAgent(member)));
     const now = machine.clock(new AbortController().signal).date();
     return {
       endedIds: lineage()?.replaces.flatMap(({ clusterId, isFinal }) => (isFinal ? [clusterId] : [])) ?? [],

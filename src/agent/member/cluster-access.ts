@@ -1,12 +1,15 @@
 /** The credentials for the member API, and the rules for where they may be sent. */
+
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
-import { type ConnectionOptions, WrongMemberError } from "#wire/etcd/member-connection.ts";
+import { type ConnectionOptions, MemberConnection, WrongMemberError } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { MemberIds } from "../rules/machine-status.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 /** The flags for the member API. They read etcdctl's variables, so that one environment serves both programs. */
@@ -133,4 +136,14 @@ export function classifyClientFailure(error: unknown, url?: string): AccessFailu
 export function classifyPeerFailure(error: unknown): AccessFailure {
   const isTls = error instanceof Error && TLS_FAILURE.test(getErrorMessage(error.cause));
   return { cause: isTls ? "peer-certificate" : "unreachable", text: getErrorMessage(error) };
+}
+
+/** Returns a connection that only talks to the member with these IDs. It does not connect yet. */
+export function openMember(
+  url: string,
+  access: ConnectionOptions,
+  { clusterId, memberId }: MemberIds,
+): MemberConnection {
+  const identity = { clusterId: toNumericId(clusterId), memberId: toNumericId(memberId) };
+  return new MemberConnection(url, { ...access, identity });
 }

@@ -1,4 +1,5 @@
 /** Reads the state of this machine's member from its `/metrics` and `/members`, which need no quorum and no login. */
+
 import { statSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
@@ -162,7 +163,7 @@ async function readMetrics(
   if (status === 503) return { role: "starting" };
   const isCompressed = headers["content-encoding"] === "gzip";
   const page = isCompressed ? gunzipSync(bytes, { maxOutputLength: METRICS_BYTES_MAX }).toString() : body;
-  const parsed = parseMemberMetrics(page, id);
+  const parsed = parseMemberMetrics(page, formatId(id));
   if (parsed !== undefined) return parsed;
   throw new EnvironmentError(
     status === 200 ? "wrong_address" : "peer_answer",

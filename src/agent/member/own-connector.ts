@@ -8,11 +8,11 @@ import { join } from "node:path";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
 import { EnvironmentError, type Problem, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import { MemberConnection, type MemberIdentity } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
-import type { MemberStatus } from "../rules/machine-status.ts";
+import type { MemberIds, MemberStatus } from "../rules/machine-status.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
-import { classifyClientFailure, openClusterAccess } from "./cluster-access.ts";
+import { classifyClientFailure, openClusterAccess, openMember } from "./cluster-access.ts";
 import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts";
 
 /**
@@ -21,7 +21,7 @@ import type { AgentSettings, MemberSettings } from "./settings/agent-settings.ts
  */
 export function createOwnConnector(
   settings: AgentSettings,
-  identity: MemberIdentity,
+  identity: MemberIds,
   signal: AbortSignal,
 ): () => Promise<MemberConnection> {
   let attempts = 0;
@@ -40,7 +40,7 @@ export function createOwnConnector(
       );
     // The connection checks the identity, because an advertised URL may lead to another member, or even to another
     // cluster.
-    const connection = new MemberConnection(url, { ...access, identity });
+    const connection = openMember(url, access, identity);
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);
     try {

@@ -1,17 +1,19 @@
 /** The requests that a joining machine sends to individual members. None of them carries a password. */
+
 import { once } from "node:events";
-import type { Member } from "#etcd/members/member.ts";
-import { getDowngradeEnabled, getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
+import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import { dial } from "#wire/client/dial.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
+import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { createAbortableClock } from "../abort.ts";
 import type { AskAgent } from "../machine.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";
-import type { MachineStatus, MemberStatus } from "../rules/machine-status.ts";
+import type { ClusterMembers, MachineStatus, MemberStatus } from "../rules/machine-status.ts";
 import { type ClusterVersions, parseMinor } from "../rules/membership/check-version.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
@@ -37,17 +39,20 @@ export class PeerProbe {
   }
 
   /** Returns the peer's view of its cluster, or why the request failed. */
-  readMembers(url: string): Promise<RemoteCluster | AccessFailure> {
+  readMembers(url: string): Promise<ClusterMembers | AccessFailure> {
     if (!this.#access.allowsPeer(url))
       return Promise.resolve({
         cause: "unreachable",
         text: `${url} has no TLS, unlike this machine's peer URL`,
       });
-    return getMembers(url, this.#options).catch(classifyPeerFailure);
+    return getMembers(url, this.#options).then(
+      ({ clusterId, members }) => ({ clusterId: formatId(clusterId), members: members.map(withHexId) }),
+      classifyPeerFailure,
+    );
   }
 
   /** Returns the views of the peers that respond. */
-  async readViews(urls: readonly string[]): Promise<readonly RemoteCluster[]> {
+  async readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]> {
     const answers = await Promise.all(urls.map((url) => this.readMembers(url)));
     return answers.filter((answer) => "members" in answer);
   }
@@ -57,9 +62,9 @@ export class PeerProbe {
    * responds with.
    */
   async probeMember(
-    { peerUrls }: Member,
-    clusterId: bigint,
-  ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly RemoteCluster[] }> {
+    { peerUrls }: ReportedMember,
+    clusterId: string,
+  ): Promise<{ state: "answering" | "listening" | "gone"; views: readonly ClusterMembers[] }> {
     let pauseCheck: Promise<boolean[]> | undefined;
     const checkPaused = (): Promise<boolean[]> => {
       pauseCheck ??= Promise.all(peerUrls.map((url) => this.#isPaused(url)));
@@ -84,12 +89,12 @@ export class PeerProbe {
    * @param revision 0 for the newest.
    */
   readHash(
-    { peerUrls: [url = ""] }: Member,
-    clusterId: bigint,
+    { peerUrls: [url = ""] }: ReportedMember,
+    clusterId: string,
     revision: number,
   ): Promise<KeyspaceHash | undefined> {
     const options = { ...this.#options, timeoutMs: HASH_TIMEOUT_MS };
-    return getHashKv(url, revision, clusterId, options).catch(() => undefined);
+    return getHashKv(url, revision, toNumericId(clusterId), options).catch(() => undefined);
   }
 
   async #isPaused(url: string): Promise<boolean> {
@@ -108,7 +113,7 @@ export class PeerProbe {
       : found.shown.refusal !== undefined;
   }
 
-  async readVersions(voters: readonly Member[]): Promise<ClusterVersions> {
+  async readVersions(voters: readonly ReportedMember[]): Promise<ClusterVersions> {
     const queryVersion = async (url: string) => {
       const { server, cluster, isNode } = await getVersion(url, this.#options);
       // A downgrade begins by lowering the cluster version, so we only need to ask members whose own version is higher.
@@ -124,7 +129,7 @@ export class PeerProbe {
   }
 
   /** Returns what the members' agents say, by member ID, leaving out those that do not respond. */
-  async readAgents(members: readonly Member[]): Promise<ReadonlyMap<bigint, MachineStatus>> {
+  async readAgents(members: readonly ReportedMember[]): Promise<ReadonlyMap<string, MachineStatus>> {
     const all = await Promise.all(
       members.map(async (member) => [member.id, await this.#askAgent?.(member)] as const),
     );
@@ -136,9 +141,9 @@ export class PeerProbe {
    * @param known The result of `readAgents`, if the caller has just asked them.
    */
   async readTraffic(
-    members: readonly Member[],
-    known?: ReadonlyMap<bigint, MachineStatus>,
-  ): Promise<ReadonlyMap<bigint, PeerTraffic>> {
+    members: readonly ReportedMember[],
+    known?: ReadonlyMap<string, MachineStatus>,
+  ): Promise<ReadonlyMap<string, PeerTraffic>> {
     // A member that has not published its client URLs serves no metrics yet, not even to its agent.
     const started = members.filter(({ clientUrls }) => clientUrls.length > 0);
     const agents = known ?? (await this.readAgents(started));
@@ -152,17 +157,20 @@ export class PeerProbe {
   }
 
   /** Whether this particular member is running, according to its agent or its own metrics. */
-  async isServing(member: Member): Promise<boolean> {
+  async isServing(member: ReportedMember): Promise<boolean> {
     return (await this.#completeStatus(member, (await this.#askAgent?.(member))?.member)) !== undefined;
   }
 
-  async #completeStatus(member: Member, status: MemberStatus | undefined): Promise<MemberStatus | undefined> {
+  async #completeStatus(
+    member: ReportedMember,
+    status: MemberStatus | undefined,
+  ): Promise<MemberStatus | undefined> {
     if (status !== undefined && status.role !== "unknown") return status;
     // The members of an adopted cluster may have no agents yet.
     return (await this.#readMetrics(member)) ?? status;
   }
 
-  async #readMetrics({ id, clientUrls }: Member): Promise<MemberStatus | undefined> {
+  async #readMetrics({ id, clientUrls }: ReportedMember): Promise<MemberStatus | undefined> {
     const options = { ...this.#options, tls: this.#access.tls.options };
     const pages = clientUrls.map((url) =>
       requestMember(url, { method: "GET", path: "/metrics" }, options).then(

@@ -3,7 +3,7 @@
  * (docs/internals/replacement.md, "Swapped addresses"). It reads them from the stream that the peer would open, and posts
  * them unchanged. Raft tolerates messages that are late, lost or out of order, so a relay can end at any moment.
  */
-import type { Member } from "#etcd/members/member.ts";
+
 import { must } from "#lib/assert.ts";
 import { MessageFrameReader } from "#node/peer/streams/message-stream.ts";
 import { decodeBounded, isLinkHeartbeat } from "#node/peer/streams/stream-codec.ts";
@@ -12,7 +12,7 @@ import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import { ConnectionPool, finishRequest, limitSilence, startRequest } from "#wire/client/http-request.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 
 /** etcd's `rafthttp.ConnReadTimeout`. An idle stream carries three heartbeats in this time. */
@@ -22,9 +22,9 @@ const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Both members have the peer URLs at which they really are. */
 export interface RelayRoute {
-  readonly clusterId: bigint;
-  readonly from: Pick<Member, "id" | "peerUrls">;
-  readonly to: Pick<Member, "id" | "peerUrls">;
+  readonly clusterId: string;
+  readonly from: Pick<ReportedMember, "id" | "peerUrls">;
+  readonly to: Pick<ReportedMember, "id" | "peerUrls">;
 }
 
 /**
@@ -43,13 +43,13 @@ export async function relayMessages(
   const headers = {
     "X-Server-Version": ETCD_VERSION,
     "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
-    "X-Etcd-Cluster-Id": formatId(clusterId),
+    "X-Etcd-Cluster-Id": clusterId,
   };
   const request = startRequest({
     target: must(parseDialTarget(source), () => `the member's own peer URL ${source} is invalid`),
     method: "GET",
-    path: `/raft/stream/message/${formatId(to.id)}`,
-    headers: { ...headers, "X-Raft-To": formatId(from.id) },
+    path: `/raft/stream/message/${to.id}`,
+    headers: { ...headers, "X-Raft-To": from.id },
     tls,
     signal,
   });

@@ -2,9 +2,8 @@
  * Both sides of the call-back check, which finds out whether the other machines can reach a newcomer or its learner.
  */
 
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withScope } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { AgentNetwork, Machine } from "../machine.ts";
@@ -64,7 +63,7 @@ async function callLearner(
     asMember.readViews([url]),
     machine.agents.probePeer(url, signal),
   ]);
-  if (views.some((view) => formatId(view.clusterId) === clusterId)) return undefined;
+  if (views.some((view) => view.clusterId === clusterId)) return undefined;
   if (answer.type === "member") return answer.clusterId === clusterId ? undefined : "another cluster answers";
   return answer.type === "listening" ? "no response" : answer.text;
 }
@@ -169,7 +168,10 @@ export function createLearnerProbe(
   return async (learner, seen) => {
     const request = { name: learner.name, peerUrls: learner.peerUrls, instance: machine.instance, clusterId };
     const voters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
-    const queryVoter = async (voter: Member, scope: AbortSignal): Promise<VoterProbeResult | undefined> => {
+    const queryVoter = async (
+      voter: ReportedMember,
+      scope: AbortSignal,
+    ): Promise<VoterProbeResult | undefined> => {
       const result = sharesUrl(voter, machine.contact)
         ? await callBack(machine, request, scope)
         : await requestCallBack(machine, addresses.withPort(voter), request, scope);
@@ -197,8 +199,8 @@ export function createLearnerProbe(
  * Source: etcd `server/etcdserver/api/rafthttp/probing_status.go`.
  */
 function readProbes(
-  learner: Member,
-  voters: readonly Member[],
+  learner: ReportedMember,
+  voters: readonly ReportedMember[],
   { traffic }: Survey,
 ): readonly VoterProbeResult[] {
   return voters.flatMap(({ id, name }) => {

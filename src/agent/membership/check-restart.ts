@@ -1,6 +1,8 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
-import type { Member } from "#etcd/members/member.ts";
+
+import { assert } from "#lib/assert.ts";
 import { isExpectedError } from "#lib/errors.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection, withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
@@ -76,7 +78,7 @@ async function evaluateRestart(
   const self = {
     ...toNewcomer(machine, token.size ?? 0),
     data: toOwnData(data, clusterId),
-    clusterId: BigInt(`0x${clusterId ?? 0}`),
+    clusterId: clusterId ?? "0",
     // A learner's data is only a partial copy, so it may be moved aside without `--rejoin`.
     rejoin: machine.policy.rejoin || (isUnpromoted && clusterId === data.clusterId),
     lacksLog,
@@ -87,8 +89,8 @@ async function evaluateRestart(
     members.filter((member) => !sharesUrl(member, self)).flatMap(({ peerUrls }) => peerUrls);
   const network = machine.openMembers(local.askAgent, signal);
   const allUrls = [...new Set(listUrls([...data.members, ...(other?.members ?? [])]))];
-  const listMembers = (id: bigint): Promise<readonly Member[] | undefined> => {
-    const queryPeer = async (url: string): Promise<readonly Member[]> => {
+  const listMembers = (id: string): Promise<readonly ReportedMember[] | undefined> => {
+    const queryPeer = async (url: string): Promise<readonly ReportedMember[]> => {
       const [view] = await network.readViews([url]);
       if (view?.clusterId !== id) throw new Error(`${url} is no peer`);
       return view.members;
@@ -96,15 +98,20 @@ async function evaluateRestart(
     return Promise.any(allUrls.map(queryPeer)).catch(() => undefined);
   };
   const cluster = network.openCluster({ id: self.clusterId, peerUrls: allUrls });
-  const io = { cluster, listMembers, isServing: (member: Member) => network.isServing(member), clock };
+  const io = {
+    cluster,
+    listMembers,
+    isServing: (member: ReportedMember) => network.isServing(member),
+    clock,
+  };
   return withConnection(cluster, signal, () => new Restart(self, io).decide(isDry));
 }
 
 function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string | undefined): OwnData {
   const isOwn = memberId !== undefined && clusterId === targetId;
-  if (damage !== undefined)
-    return { type: "damaged", reason: damage, nodeId: isOwn ? BigInt(`0x${memberId}`) : undefined };
-  return { type: "member", clusterId: BigInt(`0x${clusterId}`), nodeId: BigInt(`0x${memberId}`) };
+  if (damage !== undefined) return { type: "damaged", reason: damage, nodeId: isOwn ? memberId : undefined };
+  assert(clusterId !== undefined && memberId !== undefined, () => "intact data has IDs");
+  return { type: "member", clusterId, nodeId: memberId };
 }
 
 /**
@@ -121,8 +128,6 @@ export async function findMovedPeers(
   const own = members.find(({ id }) => id === data?.memberId);
   if (own === undefined || clusterId !== data?.clusterId) return undefined;
   // The check before the start did not reach any peer, so it could not rule out that this disk is a copy.
-  const isCopy = await withScope(signal, (scope) =>
-    machine.openMembers(askOtherAgent, scope).isServing({ ...own, id: BigInt(`0x${own.id}`) }),
-  );
+  const isCopy = await withScope(signal, (scope) => machine.openMembers(askOtherAgent, scope).isServing(own));
   return isCopy ? undefined : members.filter((member) => member !== own).flatMap(({ peerUrls }) => peerUrls);
 }

@@ -3,9 +3,8 @@
  * repeated. Pure: the simulator runs this class with its own cluster and clock.
  */
 
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
 import {
   decideLeave,
@@ -26,9 +25,9 @@ const CONFIRM_AFTER_MS = 3000;
 /** Only `readRoster` opens a connection. The methods throw the same errors as those of `RunningCluster`. */
 export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remove"> {
   readRoster(): Promise<Roster>;
-  moveLeader(id: bigint, timeoutMs: number): Promise<void>;
+  moveLeader(id: string, timeoutMs: number): Promise<void>;
   /** Records that the member leaves on purpose, so that its machine does not join again. */
-  markLeft(member: Member): Promise<void>;
+  markLeft(member: ReportedMember): Promise<void>;
   /** Whether `markLeft` has recorded a member with this name or hexadecimal ID. */
   isMarkedLeft(name: string): Promise<boolean>;
 }
@@ -44,8 +43,8 @@ export interface LeaveRequest {
 
 export interface DepartureEvents {
   onWait(reason: EnvironmentError): void;
-  onLeaderMoved(member: Member): void;
-  onRemoved(member: Member): void;
+  onLeaderMoved(member: ReportedMember): void;
+  onRemoved(member: ReportedMember): void;
 }
 
 export class Departure {
@@ -80,11 +79,9 @@ export class Departure {
    * @returns undefined after a removal, or the current members if the member was already gone.
    * @throws RefusedError
    */
-  async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly Member[] | undefined> {
+  async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly ReportedMember[] | undefined> {
     const { members } = await this.readRoster();
-    const [member, ...duplicates] = members.filter(
-      (each) => each.name === name || formatId(each.id) === name,
-    );
+    const [member, ...duplicates] = members.filter((each) => each.name === name || each.id === name);
     if (member === undefined) {
       if (!isOwn) await this.#checkLeft(name, members);
       return members;
@@ -103,7 +100,7 @@ export class Departure {
     return undefined;
   }
 
-  async #checkLeft(name: string, members: readonly Member[]): Promise<void> {
+  async #checkLeft(name: string, members: readonly ReportedMember[]): Promise<void> {
     const hasLeft = await this.#poll(async () => {
       await this.#cluster.readRoster();
       return this.#cluster.isMarkedLeft(name);
@@ -183,7 +180,7 @@ export class Departure {
   }
 
   /** Tracks the member's silence, and returns how many milliseconds it has lasted. */
-  #watchSilence(id: bigint, { healthy, leaderId, receivedBytes }: Roster): number {
+  #watchSilence(id: string, { healthy, leaderId, receivedBytes }: Roster): number {
     const nowMs = this.#clock.now();
     const evidence = `${leaderId} ${receivedBytes?.get(id)}`;
     if (healthy.has(id)) this.#silence = undefined;

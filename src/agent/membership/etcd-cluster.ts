@@ -3,11 +3,11 @@
  * member.
  */
 
-import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { Auth, Cluster } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterLocation, OpenCluster } from "../machine.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
@@ -24,15 +24,15 @@ export class EtcdCluster implements OpenCluster {
   readonly #probe: PeerProbe;
   #link: MemberLink | undefined;
   /** The leader at the time of the first survey through the current link. */
-  #firstLeaderId: bigint | undefined;
+  #firstLeaderId: string | undefined;
   #connections = 0;
   /** The attempts to connect since the last survey. */
   #attempts = 0;
-  #members: readonly Member[] = [];
+  #members: readonly ReportedMember[] = [];
   /** The members that answered the last survey, except those whose agents say that they do not serve. */
-  #serving: ReadonlySet<bigint> = new Set();
+  #serving: ReadonlySet<string> = new Set();
   readonly #stuck = new StuckLeader(() => performance.now());
-  #leaderId: bigint | undefined;
+  #leaderId: string | undefined;
   #isClosed = false;
 
   constructor(location: ClusterLocation, access: ClusterAccess, probe: PeerProbe) {
@@ -90,30 +90,30 @@ export class EtcdCluster implements OpenCluster {
     );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");
-    return { memberId: member.id, members };
+    return { memberId: formatId(member.id), members: members.map(withHexId) };
   }
 
-  async remove(id: bigint, timeoutMs: number): Promise<void> {
+  async remove(id: string, timeoutMs: number): Promise<void> {
     await this.#surveyedLink.call(
-      `cannot remove member ${formatId(id)}`,
+      `cannot remove member ${id}`,
       Cluster.MemberRemove,
-      { id },
+      { id: toNumericId(id) },
       timeoutMs,
     );
   }
 
-  async promote(id: bigint, timeoutMs: number): Promise<void> {
-    const problem = `cannot promote learner ${formatId(id)}`;
-    await this.#surveyedLink.call(problem, Cluster.MemberPromote, { id }, timeoutMs);
+  async promote(id: string, timeoutMs: number): Promise<void> {
+    const problem = `cannot promote learner ${id}`;
+    await this.#surveyedLink.call(problem, Cluster.MemberPromote, { id: toNumericId(id) }, timeoutMs);
   }
 
   /** Whether `quorate leave` or a shrink has removed the member. */
-  async hasLeft(id: bigint): Promise<boolean> {
-    return (await this.#surveyedLink.get(LEFT_KEY)).split(" ").includes(formatId(id));
+  async hasLeft(id: string): Promise<boolean> {
+    return (await this.#surveyedLink.get(LEFT_KEY)).split(" ").includes(id);
   }
 
-  async hasDifferentKeys(learner: Member, voters: readonly Member[]): Promise<boolean> {
-    const readHash = (member: Member, revision: number) =>
+  async hasDifferentKeys(learner: ReportedMember, voters: readonly ReportedMember[]): Promise<boolean> {
+    const readHash = (member: ReportedMember, revision: number) =>
       this.#probe.readHash(member, this.#location.id, revision);
     const own = await readHash(learner, 0);
     if (own?.type !== "hash") return false;
@@ -189,4 +189,5 @@ export class EtcdCluster implements OpenCluster {
   }
 }
 
-const toIdSet = (members: readonly Member[]): ReadonlySet<bigint> => new Set(members.map(({ id }) => id));
+const toIdSet = (members: readonly ReportedMember[]): ReadonlySet<string> =>
+  new Set(members.map(({ id }) => id));

@@ -11,7 +11,6 @@ import {
 } from "#client/registration/initial-cluster.ts";
 import type { Registrant } from "#client/registration/rules.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
@@ -28,6 +27,7 @@ import {
 import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
 import type { NonceMark } from "../rules/agent-state.ts";
+import type { ClusterMembers } from "../rules/machine-status.ts";
 import { sharesUrl } from "../rules/membership/decide-join.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
@@ -60,7 +60,7 @@ export interface FoundingIo {
     checkClock(): void;
   };
   /** Implemented by `PeerProbe`. Returns the member lists of the peers that respond. */
-  readonly probe: { readViews(urls: readonly string[]): Promise<readonly PeerView[]> };
+  readonly probe: { readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]> };
   /** Implemented by `FounderChecks`, which documents the errors. */
   readonly checks: {
     beforeRegistration(others: readonly SignedRegistration[]): Promise<FounderCalls>;
@@ -77,11 +77,6 @@ export interface FounderCalls {
   readonly reached: number;
   /** Describes each founder that was not reached. */
   readonly failures: readonly string[];
-}
-
-export interface PeerView {
-  readonly clusterId: bigint;
-  readonly members: readonly Pick<Member, "id" | "clientUrls">[];
 }
 
 export interface Founder extends Registrant {
@@ -226,8 +221,8 @@ export class Founding {
     const others = registrations.filter((each) => !isSameFounder(each, this.#self));
     const calls = await this.#io.checks.beforeStart(others);
     const cluster = buildInitialCluster(registrations.map(toMemberValue), token);
-    const clusterId = foundCluster(cluster.members, token).id;
-    const own = computeMemberId(this.#self.peerUrls, token);
+    const clusterId = formatId(foundCluster(cluster.members, token).id);
+    const own = formatId(computeMemberId(this.#self.peerUrls, token));
     const { report } = this.#io.token;
     const reported = report === undefined ? [] : [report];
     const probed = await this.#io.probe.readViews([
@@ -235,9 +230,8 @@ export class Founding {
     ]);
     // Other parts of the agent read the token too, so a report may have arrived during the probe.
     const latest = this.#io.token.report;
-    for (const view of latest === undefined ? probed : [toPeerView(latest), ...probed]) {
-      if (view.clusterId !== clusterId)
-        return `a founder runs in another cluster, ${formatId(view.clusterId)}`;
+    for (const view of latest === undefined ? probed : [latest, ...probed]) {
+      if (view.clusterId !== clusterId) return `a founder runs in another cluster, ${view.clusterId}`;
       // A member publishes its client URLs when it first runs.
       if (view.members.find(({ id }) => id === own)?.clientUrls.length !== 0) {
         this.#excluded = "this member has run before, or was removed";
@@ -389,13 +383,6 @@ function describeMinority({ failures }: FounderCalls): string {
 
 function toWaitForReport(reason: string, advice = ""): FoundingStep {
   return { type: "wait", reason: `${reason}, and the cluster has not reported its members yet${advice}` };
-}
-
-function toPeerView({ clusterId, members }: Report): PeerView {
-  return {
-    clusterId: BigInt(`0x${clusterId}`),
-    members: members.map(({ id, clientUrls }) => ({ id: BigInt(`0x${id}`), clientUrls })),
-  };
 }
 
 const toMemberValue = ({ name, peerUrls }: Registrant): string => formatMemberValue(name, peerUrls);

@@ -1,7 +1,7 @@
 /** Gets this machine added to a running cluster, to fill a vacancy or to replace a dead member. */
 
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Clock, Machine, MemberNetwork, OpenCluster } from "../machine.ts";
@@ -102,8 +102,8 @@ export async function joinCluster(
  * Returns the target's members without duplicates. After a recovery, a member may be listed twice, and the later entry
  * is the newer one.
  */
-export function listTargetMembers({ members }: JoinTarget): readonly Member[] {
-  const byId = new Map(members.map((each) => [each.id, { ...each, id: BigInt(`0x${each.id}`) }]));
+export function listTargetMembers({ members }: JoinTarget): readonly ReportedMember[] {
+  const byId = new Map(members.map((each) => [each.id, each]));
   return [...byId.values()];
 }
 
@@ -111,7 +111,7 @@ export function openTarget(network: MemberNetwork, getTarget: () => JoinTarget):
   const listUrls = (): readonly string[] => [
     ...new Set(getTarget().members.flatMap(({ peerUrls }) => peerUrls)),
   ];
-  const id = BigInt(`0x${getTarget().clusterId}`);
+  const id = getTarget().clusterId;
   return network.openCluster({ id, peerUrls: listUrls(), listed: () => Promise.resolve(listUrls()) });
 }
 

@@ -1,5 +1,5 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
-import type { Member } from "#etcd/members/member.ts";
+
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
@@ -8,6 +8,8 @@ import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { TxnOperation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { classifyClientFailure } from "../member/cluster-access.ts";
 import { listVoters } from "../rules/membership/decide-join.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
@@ -38,8 +40,9 @@ export class MemberLink {
     this.#keys = new EtcdKeyspace({ call: this.#call, stream: rejectWatch, close: () => connection.close() });
   }
 
-  get memberId(): bigint | undefined {
-    return this.connection.identity?.memberId;
+  get memberId(): string | undefined {
+    const { identity } = this.connection;
+    return identity && formatId(identity.memberId);
   }
 
   /** Calls the member. @param problem The start of the error message, as for `withClusterErrors`. */
@@ -57,12 +60,18 @@ export class MemberLink {
    * first: after a linearizable read, the same member's list is up to date.
    */
   async read(): Promise<
-    Pick<Survey, "members" | "record" | "alarm" | "term"> & { readonly leaderId: bigint }
+    Pick<Survey, "members" | "record" | "alarm" | "term"> & { readonly leaderId: string }
   > {
     const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
     const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
     const { leader, raftTerm, errors } = await this.call(undefined, Maintenance.Status, {});
-    return { members, record, alarm: getAlarmAdvice(errors), term: raftTerm, leaderId: leader };
+    return {
+      members: members.map(withHexId),
+      record,
+      alarm: getAlarmAdvice(errors),
+      term: raftTerm,
+      leaderId: formatId(leader),
+    };
   }
 
   /** Returns the key's value, or "" if the key does not exist. */
@@ -101,16 +110,16 @@ export class MemberLink {
 
   /** Describes the cluster for `StuckLeader`. */
   describeLeadership(
-    members: readonly Member[],
-    answering: ReadonlySet<bigint>,
-    leavingId?: bigint,
+    members: readonly ReportedMember[],
+    answering: ReadonlySet<string>,
+    leavingId?: string,
   ): Leadership {
     return {
       leaderId: this.memberId,
       voters: listVoters({ members }).map(({ id }) => id),
       answering,
       leavingId,
-      moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId }),
+      moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId: toNumericId(targetId) }),
     };
   }
 

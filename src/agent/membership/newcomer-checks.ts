@@ -1,9 +1,9 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 
-import type { Member } from "#etcd/members/member.ts";
 import { catchRejection, formatProblem, hasCode, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
@@ -81,7 +81,7 @@ export class NewcomerChecks {
    * Checks only the client side: a proxy has no peer port, but every client that it lets in gains the proxy's own
    * access.
    */
-  async checkProxy(members: readonly Member[]): Promise<void> {
+  async checkProxy(members: readonly ReportedMember[]): Promise<void> {
     checkProtection(this.#context.machine.protection, await this.#queryVoters(members), ["client"]);
   }
 
@@ -90,7 +90,7 @@ export class NewcomerChecks {
    * responds. Otherwise the agent must keep running, because a recovery may need this machine.
    * @throws RefusedError
    */
-  async diagnose(members: readonly Member[]): Promise<void> {
+  async diagnose(members: readonly ReportedMember[]): Promise<void> {
     if (this.#passedAtMs !== undefined || this.#now() - this.#diagnosedAtMs < VALID_MS) return;
     this.#diagnosedAtMs = this.#now();
     const voters = await this.#queryVoters(members);
@@ -104,11 +104,11 @@ export class NewcomerChecks {
   }
 
   async #queryVoters(
-    members: readonly Member[],
-    mayQuery: (member: Member) => boolean = () => true,
+    members: readonly ReportedMember[],
+    mayQuery: (member: ReportedMember) => boolean = () => true,
   ): Promise<readonly MemberProtection[]> {
     const queryProtection = async (
-      member: Member,
+      member: ReportedMember,
     ): Promise<Pick<MemberProtection, "protection" | "isObserved">> => {
       const protection = (await this.#context.askAgent(member))?.protection;
       if (protection !== undefined) return { protection };

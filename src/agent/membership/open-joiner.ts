@@ -17,7 +17,7 @@ import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { computeMemberId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
 import { hasProxyData, mayHaveVoted } from "../member/data/read-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
@@ -110,10 +110,10 @@ export class OpenJoiner {
     // The mark alone does not prove that this member has never voted, because nothing removes it once etcd runs.
     if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config))
       return toFullResult(cluster);
-    const clusterId = foundCluster(cluster.members, cluster.token).id;
+    const clusterId = formatId(foundCluster(cluster.members, cluster.token).id);
     const isAwaited = (await readViews())
       .filter((view) => view.clusterId === clusterId)
-      .every(({ members }) => members.find(({ id }) => id === this.#id)?.clientUrls.length === 0);
+      .every(({ members }) => members.find(({ id }) => id === formatId(this.#id))?.clientUrls.length === 0);
     return isAwaited
       ? { type: "new", cluster, reason: "this machine has registered, and has not run yet" }
       : toFullResult(cluster);

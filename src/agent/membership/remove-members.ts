@@ -1,19 +1,19 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
-import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { requestMember } from "#wire/client/http-client.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { createAbortableClock, withConnection } from "../abort.ts";
 import type { AgentNetwork } from "../machine.ts";
-import { classifyClientFailure, type OperatorAccess } from "../member/cluster-access.ts";
+import { classifyClientFailure, type OperatorAccess, openMember } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
@@ -99,19 +99,19 @@ const METRICS_TIMEOUT_MS = 2000;
 
 /** Implements ShrinkingCluster through one connection to the leader, which it finds at the members' client URLs. */
 export class LeaderCluster implements ShrinkingCluster {
-  readonly #clusterId: bigint;
+  readonly #clusterId: string;
   readonly #access: OperatorAccess;
   readonly #open = new Set<MemberConnection>();
-  #members: readonly Member[];
+  #members: readonly ReportedMember[];
   #link: MemberLink | undefined;
-  #leaderId: bigint | undefined;
-  #answering: ReadonlySet<bigint> = new Set();
+  #leaderId: string | undefined;
+  #answering: ReadonlySet<string> = new Set();
   readonly #stuck = new StuckLeader(() => performance.now());
   #isClosed = false;
 
   constructor({ clusterId, members }: ClusterMembers, access: OperatorAccess) {
-    this.#clusterId = BigInt(`0x${clusterId}`);
-    this.#members = members.map((member) => ({ ...member, id: BigInt(`0x${member.id}`) }));
+    this.#clusterId = clusterId;
+    this.#members = members;
     this.#access = access;
   }
 
@@ -137,8 +137,7 @@ export class LeaderCluster implements ShrinkingCluster {
       }
       // Mark the link as failed, so that a lock that was taken through it can no longer authorize a change.
       this.link.failure = "the leader has changed";
-      if (isSecond)
-        throw new EnvironmentError("unavailable", `cannot reach the leader, ${formatId(seen.leaderId)}`);
+      if (isSecond) throw new EnvironmentError("unavailable", `cannot reach the leader, ${seen.leaderId}`);
     }
   }
 
@@ -146,22 +145,22 @@ export class LeaderCluster implements ShrinkingCluster {
     return this.link.tryLock();
   }
 
-  async remove(id: bigint, timeoutMs: number): Promise<void> {
+  async remove(id: string, timeoutMs: number): Promise<void> {
     const call = this.link.call(
-      `cannot remove member ${formatId(id)}`,
+      `cannot remove member ${id}`,
       Cluster.MemberRemove,
-      { id },
+      { id: toNumericId(id) },
       timeoutMs,
     );
     await this.#stuck.watch(call, this.link.describeLeadership(this.#members, this.#answering, id));
   }
 
-  async moveLeader(targetId: bigint, timeoutMs: number): Promise<void> {
-    const problem = `cannot make ${formatId(targetId)} the leader`;
-    await this.link.call(problem, Maintenance.MoveLeader, { targetId }, timeoutMs);
+  async moveLeader(targetId: string, timeoutMs: number): Promise<void> {
+    const problem = `cannot make ${targetId} the leader`;
+    await this.link.call(problem, Maintenance.MoveLeader, { targetId: toNumericId(targetId) }, timeoutMs);
   }
 
-  async markLeft({ id, name }: Member): Promise<void> {
+  async markLeft({ id, name }: ReportedMember): Promise<void> {
     const { link } = this;
     if (name !== "") await link.put(LEFT_NAMES_KEY, withLeftName(await link.get(LEFT_NAMES_KEY), name));
     await link.put(LEFT_KEY, withLeft(await link.get(LEFT_KEY), id));
@@ -204,9 +203,9 @@ export class LeaderCluster implements ShrinkingCluster {
     this.#link = new MemberLink(first);
   }
 
-  async #findHealthy(): Promise<ReadonlySet<bigint>> {
-    const healthy = new Set<bigint>();
-    const check = async (member: Member): Promise<void> => {
+  async #findHealthy(): Promise<ReadonlySet<string>> {
+    const healthy = new Set<string>();
+    const check = async (member: ReportedMember): Promise<void> => {
       try {
         this.#drop(await this.#connectAndVerify(member));
       } catch (error) {
@@ -226,7 +225,7 @@ export class LeaderCluster implements ShrinkingCluster {
    * Reads how many bytes the leader has received from each peer. A member that this machine cannot reach may still be
    * talking to the leader.
    */
-  async #readReceived(leaderId: bigint): Promise<Roster["receivedBytes"]> {
+  async #readReceived(leaderId: string): Promise<Roster["receivedBytes"]> {
     const options = { tls: this.#access.tls.options, timeoutMs: METRICS_TIMEOUT_MS };
     const request = { method: "GET", path: "/metrics" } as const;
     const page = await requestMember(this.link.connection.endpoint, request, options).catch(() => undefined);
@@ -237,12 +236,12 @@ export class LeaderCluster implements ShrinkingCluster {
    * Connects to a member, and verifies that the server has that member's IDs and serves. It does not send the
    * password.
    */
-  async #connectAndVerify({ id: memberId, name, clientUrls }: Member): Promise<MemberConnection> {
+  async #connectAndVerify({ id: memberId, name, clientUrls }: ReportedMember): Promise<MemberConnection> {
     const identity = { clusterId: this.#clusterId, memberId };
-    let problem = `${name || formatId(memberId)} has no client URL${clientUrls.length > 0 ? " with TLS, which is needed to send the password" : ""}`;
+    let problem = `${name || memberId} has no client URL${clientUrls.length > 0 ? " with TLS, which is needed to send the password" : ""}`;
     let cause: unknown;
     for (const url of this.#isClosed ? [] : clientUrls.filter(this.#access.allowsClient)) {
-      const connection = new MemberConnection(url, { ...this.#access, identity });
+      const connection = openMember(url, this.#access, identity);
       this.#open.add(connection);
       try {
         await connection.verify();

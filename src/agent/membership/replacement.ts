@@ -4,11 +4,10 @@
  */
 
 import type { Registrant } from "#client/registration/rules.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import {
   decideJoin,
   decidePromotion,
@@ -37,11 +36,11 @@ const YIELD_MS = 5000;
 /** A new learner usually catches up within moments, so its first attempts to be promoted follow each other quickly. */
 const PROMOTION = { quickForMs: 5000, pauseMs: 250 };
 
-export type ProbeLearner = (learner: Member, seen: Survey) => Promise<LearnerEvidence>;
+export type ProbeLearner = (learner: ReportedMember, seen: Survey) => Promise<LearnerEvidence>;
 
 export type JoinOutcome =
   | ({ readonly type: "added" } & Admission)
-  | { readonly type: "full"; readonly reason: string; readonly members: readonly Member[] };
+  | { readonly type: "full"; readonly reason: string; readonly members: readonly ReportedMember[] };
 
 /**
  * Hooks for the checks during a join. Each may throw an EnvironmentError to make the machine wait, or any other error
@@ -67,9 +66,9 @@ export class Replacement {
    * The learner whose keys have matched a voter's. Hashing can take longer than a survey is valid, so it is not
    * repeated.
    */
-  #comparedId: bigint | undefined;
+  #comparedId: string | undefined;
   /** The learner whose keys differed when they were last compared. */
-  #differingId: bigint | undefined;
+  #differingId: string | undefined;
 
   /** @param probe If it is omitted, no learner is promoted or counts as stalled. */
   constructor(cluster: RunningCluster, clock: JoinClock, logger: JoinLogger, probe?: ProbeLearner) {
@@ -258,14 +257,14 @@ export class Replacement {
     // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
     await lock.write(buildJoinRecord("promote", self, seen));
     this.#logger.info(MSG.machineAdded, {
-      "member-id": formatId(admission.memberId),
+      "member-id": admission.memberId,
       learner: seen.hasLearners,
     });
     return { type: "added", ...admission };
   }
 
   /** Promotes a learner, and closes the join record. For a member that already votes, it only closes the record. */
-  async #promote(member: Member, seen: Observation, lock: JoinLock): Promise<void> {
+  async #promote(member: ReportedMember, seen: Observation, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
       const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
@@ -292,7 +291,7 @@ export class Replacement {
     );
   }
 
-  #logRemoval({ member, reason }: { readonly member: Member; readonly reason: string }): void {
+  #logRemoval({ member, reason }: { readonly member: ReportedMember; readonly reason: string }): void {
     const isDead = !member.isLearner || this.#seen?.liveness.get(member.id)?.type === "silent";
     this.#logger.info(isDead ? MSG.deadMemberRemoved : "removed a stalled learner", {
       member: formatMemberLabel(member),
@@ -363,7 +362,7 @@ function buildJoinRecord(
  * Returns this machine's member if the join record says that it is still joining.
  * @throws EnvironmentError if it is a learner that cannot be promoted yet.
  */
-function findJoiningSelf(self: Registrant, seen: Observation): Member | undefined {
+function findJoiningSelf(self: Registrant, seen: Observation): ReportedMember | undefined {
   const { record, members } = seen;
   if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
   const member = members.find((each) => sharesUrl(each, self));

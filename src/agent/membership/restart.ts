@@ -1,7 +1,7 @@
 /** Collects the evidence for `decideRestart`. Pure: the simulator runs this class with its own cluster and clock. */
 
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import {
   decideRestart,
   hasMoved,
@@ -24,14 +24,14 @@ const SURVEY_RETRY_MS = 3000;
 const LOCK_WAIT_MS = 2 * LOCK_TTL_SECONDS * 1000;
 
 export interface RestartIo {
-  readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: bigint): Promise<boolean> };
+  readonly cluster: Pick<RunningCluster, "survey" | "tryLock"> & { hasLeft(id: string): Promise<boolean> };
   /**
    * Returns the member list of the first peer of that cluster that responds. This needs no quorum and no login, so it
    * is only a hint.
    */
-  readonly listMembers: (clusterId: bigint) => Promise<readonly Member[] | undefined>;
+  readonly listMembers: (clusterId: string) => Promise<readonly ReportedMember[] | undefined>;
   /** Whether a member with this ID is running at its listed address. */
-  readonly isServing: (member: Member) => Promise<boolean>;
+  readonly isServing: (member: ReportedMember) => Promise<boolean>;
   readonly clock: JoinClock;
 }
 
@@ -73,7 +73,7 @@ export class Restart {
     return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
   }
 
-  async #decideBySurvey(seen: Observation | undefined, nodeId: bigint | undefined): Promise<RestartDecision> {
+  async #decideBySurvey(seen: Observation | undefined, nodeId: string | undefined): Promise<RestartDecision> {
     const isRemoved = nodeId !== undefined && seen?.members.every(({ id }) => id !== nodeId) === true;
     const hasLeft = isRemoved && (await this.#io.cluster.hasLeft(nodeId));
     return decideRestart({ ...this.#self, hasLeft }, seen);

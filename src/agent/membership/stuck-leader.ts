@@ -11,13 +11,13 @@ const STUCK_AFTER_MS = 8000;
 /** The cluster at the time of a change. */
 export interface Leadership {
   /** The member that receives the change request. */
-  readonly leaderId: bigint | undefined;
-  readonly voters: readonly bigint[];
-  readonly answering: ReadonlySet<bigint>;
+  readonly leaderId: string | undefined;
+  readonly voters: readonly string[];
+  readonly answering: ReadonlySet<string>;
   /** A voter that must not become the leader. */
-  readonly leavingId: bigint | undefined;
+  readonly leavingId: string | undefined;
   /** Moves the leadership. A failure is ignored, because the next rejection tries again. */
-  moveTo(id: bigint): Promise<unknown>;
+  moveTo(id: string): Promise<unknown>;
 }
 
 export class StuckLeader {
@@ -26,7 +26,7 @@ export class StuckLeader {
    * The leaders that have kept rejecting the change. Once all voters are in here, the cause must be something else,
    * such as a partition.
    */
-  readonly #stuck = new Set<bigint | undefined>();
+  readonly #stuck = new Set<string | undefined>();
   /** When the current series of rejections began. A new leader or a change of voters restarts the wait. */
   #rejected: { readonly situation: string; readonly sinceMs: number } | undefined;
 

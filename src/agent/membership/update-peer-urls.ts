@@ -4,16 +4,16 @@
  * responses.
  */
 
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection, withScope } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { ClusterLocation } from "../machine.ts";
-import { openClusterAccess } from "../member/cluster-access.ts";
+import { openClusterAccess, openMember } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
@@ -38,11 +38,11 @@ const QUIET_MS = 30_000;
 const NO_QUORUM_ADVICE =
   "the update needs a quorum; if this lasts, run `quorate status` to see what is missing";
 
-type MemberUrls = Pick<Member, "id" | "peerUrls">;
+type MemberUrls = Pick<ReportedMember, "id" | "peerUrls">;
 
 export interface MemberList {
   /** A linearizable read. */
-  read(): Promise<readonly Member[]>;
+  read(): Promise<readonly ReportedMember[]>;
   update(member: MemberUrls): Promise<void>;
 }
 
@@ -72,7 +72,7 @@ export class PeerUrlKeeper {
   readonly #self: MemberUrls;
   readonly #signal: AbortSignal;
   /** The IDs of the peers that get this member's messages through this agent. */
-  readonly #relayed = new Set<bigint>();
+  readonly #relayed = new Set<string>();
   /** Whether the cluster has listed the member at this machine's URLs since its start. */
   #wasInPlace = false;
   #isDue: boolean;
@@ -81,7 +81,7 @@ export class PeerUrlKeeper {
   constructor(
     context: AgentContext,
     io: MoveIo,
-    { location, own }: { readonly location: ClusterLocation; readonly own: Member },
+    { location, own }: { readonly location: ClusterLocation; readonly own: ReportedMember },
     signal: AbortSignal,
   ) {
     this.#context = context;
@@ -102,7 +102,7 @@ export class PeerUrlKeeper {
       const status = await askAgent(this.#self);
       const { role, cluster } = status?.member ?? {};
       const listed = cluster?.members ?? [];
-      const own = listed.find(({ id }) => id === formatId(this.#self.id));
+      const own = listed.find(({ id }) => id === this.#self.id);
       const isCutOff = role === "starting" || role === "no-leader";
       // A member that is in place needs no relay, because its peers can dial it. A parked peer may not know that yet.
       const needsRelay =
@@ -133,7 +133,7 @@ export class PeerUrlKeeper {
    * A member moves only once per start, so that two copies of it cannot keep overwriting each other's URLs. But another
    * agent may park it at any time, on the basis of a list that it has read just before the move.
    */
-  #needsUpdate(listed: Pick<Member, "peerUrls">): boolean {
+  #needsUpdate(listed: Pick<ReportedMember, "peerUrls">): boolean {
     return hasMoved(listed, this.#self) && (!this.#wasInPlace || isParked(listed));
   }
 
@@ -171,7 +171,7 @@ export class PeerUrlKeeper {
    * Checks that the URLs which this member shares with `holder` lead here, for every agent that answers. Otherwise a
    * flag that was copied from the holder's machine would cut off a healthy member.
    */
-  async #checkOwnership(holder: Member, members: readonly Member[]): Promise<void> {
+  async #checkOwnership(holder: ReportedMember, members: readonly ReportedMember[]): Promise<void> {
     const { machine, addresses } = this.#context;
     const peerUrls = this.#self.peerUrls.filter((url) => holder.peerUrls.includes(url));
     const request = { ...toContact(machine.contact), peerUrls, instance: machine.instance };
@@ -208,7 +208,7 @@ export class PeerUrlKeeper {
       if (this.#relayed.has(to.id)) continue;
       this.#relayed.add(to.id);
       logger.info("relaying this member's messages to a peer that has another member's address", {
-        member: formatId(to.id),
+        member: to.id,
         at: to.peerUrls,
       });
       void this.#io
@@ -224,7 +224,7 @@ export function updatePeerUrls(
   { member, credentials }: AgentSettings,
   context: AgentContext,
   location: ClusterLocation,
-  own: Member,
+  own: ReportedMember,
   signal: AbortSignal,
 ): Promise<void> {
   const access = openClusterAccess(member, credentials);
@@ -252,10 +252,10 @@ function openMemberList(connection: MemberConnection): MemberList {
       // etcd 3.4 has no linearizable member list, but the list is current after a linearizable read.
       await connection.call(KV.Range, newRangeRequest({ key: Buffer.from(JOIN_RECORD_KEY) }), getDeadline());
       const { members } = await connection.call(Cluster.MemberList, { linearizable: true }, getDeadline());
-      return members;
+      return members.map(withHexId);
     },
-    async update(member) {
-      await connection.call(Cluster.MemberUpdate, member, getDeadline());
+    async update({ id, peerUrls }) {
+      await connection.call(Cluster.MemberUpdate, { id: toNumericId(id), peerUrls }, getDeadline());
     },
   };
 }
@@ -287,12 +287,12 @@ async function checkNewUrls(
 async function connect(
   search: MemberSearch,
   clientUrls: readonly string[],
-  memberId: bigint,
+  memberId: string,
   signal: AbortSignal,
 ): Promise<MemberConnection> {
   const { access, clusterId } = search;
   for (const url of clientUrls.filter(access.allowsClient)) {
-    const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
+    const connection = openMember(url, access, { clusterId, memberId });
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);
     try {

@@ -4,13 +4,12 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { type ClusterAccess, classifyClientFailure } from "../member/cluster-access.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
+import { type ClusterAccess, classifyClientFailure, openMember } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { isLocalUrl } from "../rules/contact.ts";
 import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
@@ -22,19 +21,19 @@ const URLS_MAX = 64;
 const TRAFFIC_POLLING = { polls: 10, pauseMs: 200 };
 
 export interface MemberSearch {
-  readonly clusterId: bigint;
+  readonly clusterId: string;
   /** From signed reports, or from a member that was verified earlier. */
   readonly peerUrls: readonly string[];
   /** The leader according to a member that was verified earlier. It is used if no member's metrics name a leader. */
-  readonly leaderId: bigint | undefined;
+  readonly leaderId: string | undefined;
   /** A member that was verified but could not serve a survey. It is tried last. */
-  readonly failedId: bigint | undefined;
+  readonly failedId: string | undefined;
   readonly access: ClusterAccess;
   readonly probe: PeerProbe;
 }
 
 /** For each peer URL, the members that it lists or the reason why it does not count. */
-type Views = Map<string, readonly Member[] | AccessFailure>;
+type Views = Map<string, readonly ReportedMember[] | AccessFailure>;
 
 /**
  * Connects to a verified member, preferably the leader. It does not send the password.
@@ -65,7 +64,7 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
         });
         continue;
       }
-      const connection = new MemberConnection(url, { ...access, identity: { clusterId, memberId } });
+      const connection = openMember(url, access, { clusterId, memberId });
       try {
         await connection.verify();
         return connection;
@@ -106,13 +105,13 @@ async function findAgreedMembers(
   { clusterId, probe }: MemberSearch,
   peerUrls: readonly string[],
   views: Views,
-): Promise<readonly Member[]> {
+): Promise<readonly ReportedMember[]> {
   const urls = [...new Set(peerUrls)].slice(0, URLS_MAX);
-  const queryPeer = async (url: string): Promise<readonly Member[] | AccessFailure> => {
+  const queryPeer = async (url: string): Promise<readonly ReportedMember[] | AccessFailure> => {
     const view = await probe.readMembers(url);
     if ("cause" in view) return view;
     if (view.clusterId === clusterId) return view.members;
-    const text = `${url} belongs to cluster ${formatId(view.clusterId)}, not to the token's cluster ${formatId(clusterId)}`;
+    const text = `${url} belongs to cluster ${view.clusterId}, not to the token's cluster ${clusterId}`;
     return { cause: "other-cluster", text };
   };
   await Promise.all(urls.map(async (url) => views.set(url, views.get(url) ?? (await queryPeer(url)))));
@@ -147,20 +146,20 @@ async function findAgreedMembers(
  * @param members Those of the `current` members that answer with that list.
  */
 async function listCandidates(
-  members: readonly Member[],
-  current: readonly Member[],
+  members: readonly ReportedMember[],
+  current: readonly ReportedMember[],
   views: Views,
   search: MemberSearch,
-): Promise<readonly Member[]> {
+): Promise<readonly ReportedMember[]> {
   const first = await search.probe.readTraffic(members);
-  const rank = ({ id }: Member): number => {
+  const rank = ({ id }: ReportedMember): number => {
     if (id === search.failedId) return -1;
     // If the agent of a leader that hangs does not answer, two members claim to lead.
     return (first.get(id)?.isLeader ? 2 : 0) + (id === search.leaderId ? 1 : 0);
   };
   const voters = listVoters({ members }).toSorted((a, b) => rank(b) - rank(a));
   let now = first;
-  const isHeard = ({ id }: Member): boolean => {
+  const isHeard = ({ id }: ReportedMember): boolean => {
     const observers = [...first].filter(([observerId]) => observerId !== id);
     return (
       observers.length === 0 ||
@@ -185,7 +184,7 @@ async function listCandidates(
   }
 }
 
-function explainUnreachableLeader(leader: Member, views: Views): EnvironmentError {
+function explainUnreachableLeader(leader: ReportedMember, views: Views): EnvironmentError {
   const label = `the leader, ${formatMemberLabel(leader)}`;
   const failures = listFailures(new Map([...views].filter(([url]) => leader.peerUrls.includes(url))));
   if (failures.length === 0) fail(`${label}, lists other members than its followers do`);
@@ -199,15 +198,15 @@ function explainUnreachableLeader(leader: Member, views: Views): EnvironmentErro
 
 /** Whether a peer's answer is this list of members, in any order. */
 export function isSameMemberList(
-  view: readonly Member[] | AccessFailure | undefined,
-  members: readonly Member[],
+  view: readonly ReportedMember[] | AccessFailure | undefined,
+  members: readonly ReportedMember[],
 ): boolean {
   return view !== undefined && !("cause" in view) && toFingerprint(view) === toFingerprint(members);
 }
 
-function toFingerprint(members: readonly Member[]): string {
+function toFingerprint(members: readonly ReportedMember[]): string {
   const each = members.map(({ id, peerUrls, clientUrls }) => [
-    `${id}`,
+    id,
     peerUrls.toSorted(),
     clientUrls.toSorted(),
   ]);
@@ -217,7 +216,7 @@ function toFingerprint(members: readonly Member[]): string {
     .join();
 }
 
-export function listMemberPeerUrls(members: readonly Pick<Member, "peerUrls">[]): readonly string[] {
+export function listMemberPeerUrls(members: readonly Pick<ReportedMember, "peerUrls">[]): readonly string[] {
   return members.flatMap(({ peerUrls }) => peerUrls);
 }
 

@@ -76,11 +76,11 @@ const SILENT_MAX = 64;
  * Wraps a query so that it waits only briefly for an agent that was silent last time.
  * @param query Never rejects, and returns undefined for a silent agent. The returned function does the same.
  */
-export function skipSilentAgents<M extends { readonly id: bigint }, A>(
+export function skipSilentAgents<M extends { readonly id: string }, A>(
   query: (member: M) => Promise<A | undefined>,
   clock: JoinClock,
 ): (member: M) => Promise<A | undefined> {
-  const silent = new Set<bigint>();
+  const silent = new Set<string>();
   const queryAndRemember = async (member: M): Promise<A | undefined> => {
     const answer = await query(member);
     if (silent.size >= SILENT_MAX) silent.clear();

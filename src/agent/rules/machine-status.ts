@@ -1,4 +1,5 @@
 /** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
+
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { MemberEvidence } from "#wire/health/member-health.ts";
@@ -213,6 +214,12 @@ export interface MemberStatus {
 }
 
 type CountsByPeer = Readonly<Record<string, number>>;
+
+/** Like all IDs in the agent, these are lower-case hex, as etcd prints them. Only etcd's protocols and files use numbers. */
+export interface MemberIds {
+  readonly clusterId: string;
+  readonly memberId: string;
+}
 
 export interface ClusterMembers {
   readonly clusterId: string;

@@ -4,18 +4,18 @@
  */
 
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
 import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
 import { findJoiningLearner, formatMemberLabel } from "./membership/decide-join.ts";
 import type { JoinRecord } from "./membership/join-record.ts";
 
 /** Another member of the cluster, as it is right now. */
 export interface OtherMember {
-  readonly member: Member;
+  readonly member: ReportedMember;
   /** Whether its peer port accepts connections. */
   readonly isRunning: boolean;
   /** Undefined if its agent is silent. */
@@ -138,14 +138,14 @@ type DisarmDecision =
   | { readonly type: "disarm" }
   | { readonly type: "wait"; readonly reason: string }
   /** A joining learner has filled up under its quota. etcd cannot defragment a learner, so it has to join again. */
-  | { readonly type: "remove"; readonly member: Member };
+  | { readonly type: "remove"; readonly member: ReportedMember };
 
 /**
  * Decides whether to disarm the NOSPACE alarm. Call it only for a leader that has room itself. It does not wait for a
  * member that is down: if that member returns with a full database, it raises the alarm again.
  */
 export function decideDisarm(others: readonly OtherMember[], record: JoinRecord | undefined): DisarmDecision {
-  let learner: Member | undefined;
+  let learner: ReportedMember | undefined;
   for (const { member, isRunning, status } of others) {
     if (status?.member?.dbBytes === undefined) {
       if (!isRunning || member.isLearner) continue;

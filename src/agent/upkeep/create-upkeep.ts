@@ -5,9 +5,9 @@ import type { ObservedCluster } from "#client/signed/next-report.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { toNumericId } from "#wire/proto/member-id.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext, Upkeep } from "../agent-context.ts";
 import type { AskAgent, ClusterLocation } from "../machine.ts";
@@ -19,6 +19,7 @@ import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { EtcdCluster } from "../membership/etcd-cluster.ts";
 import { withClusterErrors } from "../membership/member-link.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
+import type { MemberIds } from "../rules/machine-status.ts";
 import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-access-failure.ts";
 import { runUpkeep, type UpkeepIo } from "./run-upkeep.ts";
 import type { Maintenance } from "./space-keeper.ts";
@@ -26,7 +27,7 @@ import type { Maintenance } from "./space-keeper.ts";
 type KeepBackingUp = (
   settings: AgentSettings,
   context: AgentContext,
-  identity: MemberIdentity,
+  identity: MemberIds,
   signal: AbortSignal,
 ) => Promise<void>;
 
@@ -54,7 +55,7 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
   signal.addEventListener("abort", () => connection?.close(), { once: true });
-  const read = async (identity: MemberIdentity): Promise<ObservedCluster> => {
+  const read = async (identity: MemberIds): Promise<ObservedCluster> => {
     try {
       connect ??= createOwnConnector(settings, identity, signal);
       connection ??= await connect();
@@ -120,7 +121,7 @@ const REWRITE_TIMEOUT_MS = 3_600_000;
 /** Implements Maintenance with a new connection to this machine's member for each call, because calls are rare. */
 export function openMaintenance(
   settings: AgentSettings,
-  identity: MemberIdentity,
+  identity: MemberIds,
   signal: AbortSignal,
 ): Maintenance {
   const connect = createOwnConnector(settings, identity, signal);
@@ -141,11 +142,15 @@ export function openMaintenance(
       ),
     moveLeader: (targetId) =>
       withClusterErrors(
-        `cannot make ${formatId(targetId)} the leader`,
-        call(rpc.Maintenance.MoveLeader, { targetId }, CALL_TIMEOUT_MS),
+        `cannot make ${targetId} the leader`,
+        call(rpc.Maintenance.MoveLeader, { targetId: toNumericId(targetId) }, CALL_TIMEOUT_MS),
       ),
     disarm(memberId) {
-      const request = { action: rpc.AlarmAction.deactivate, memberId, alarm: rpc.AlarmType.nospace };
+      const request = {
+        action: rpc.AlarmAction.deactivate,
+        memberId: toNumericId(memberId),
+        alarm: rpc.AlarmType.nospace,
+      };
       return withClusterErrors(
         "cannot disarm the alarm",
         call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS),

@@ -1,4 +1,5 @@
 /** Checks each member for a report: through its agent, or else at its peer port. */
+
 import type { MemberEvidence } from "#wire/health/member-health.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toReportedText } from "#wire/signed/parse-message.ts";
@@ -29,7 +30,7 @@ const UNREACHABLE: MemberEvidence = {
 };
 
 export class MemberChecker {
-  readonly #clusterId: bigint;
+  readonly #clusterId: string;
   readonly #signal: AbortSignal;
   readonly #clock: Clock;
   readonly #askAgent: AskAgent;
@@ -42,7 +43,7 @@ export class MemberChecker {
   #heard: ReadonlyMap<string, { readonly counter: string; readonly atMs: number }> = new Map();
 
   /** @throws the errors of `Machine.openMembers`. */
-  constructor({ machine, askAgent }: AgentContext, clusterId: bigint, signal: AbortSignal) {
+  constructor({ machine, askAgent }: AgentContext, clusterId: string, signal: AbortSignal) {
     this.#clusterId = clusterId;
     this.#signal = signal;
     this.#clock = machine.clock(signal);
@@ -90,7 +91,7 @@ export class MemberChecker {
   }
 
   async #checkOne({ id, peerUrls }: ReportedMember): Promise<MemberCheck> {
-    const status = await this.#askAgent({ id: BigInt(`0x${id}`), peerUrls });
+    const status = await this.#askAgent({ id, peerUrls });
     const { role, serves, traffic, version, dbBytes, certificate } = status?.member ?? {};
     if (role === "leader" && isServing(status?.member) && traffic !== undefined)
       this.#leader = { id, receivedBytes: traffic.receivedBytes };

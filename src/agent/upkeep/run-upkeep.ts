@@ -2,8 +2,8 @@
  * The background tasks of a running member: its promotion, its database space, and the cluster's reports and backups.
  * All time and I/O come from the context and `UpkeepIo`, so the simulator runs this code unchanged.
  */
+
 import type { ObservedCluster } from "#client/signed/next-report.ts";
-import type { Member } from "#etcd/members/member.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
   EnvironmentError,
@@ -16,16 +16,14 @@ import {
 } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { MemberIdentity } from "#wire/etcd/member-connection.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { abbreviateToken } from "#wire/signed/messages.ts";
+import { abbreviateToken, type ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Clock, ClusterLocation } from "../machine.ts";
 import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
-import { hasLeader } from "../rules/machine-status.ts";
+import { hasLeader, type MemberIds } from "../rules/machine-status.ts";
 import { hasMoved, isMovedLearner } from "../rules/membership/decide-restart.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
@@ -44,13 +42,13 @@ const NO_MEMBER_LIST: Problem = {
 /** Each call ends when the upkeep's signal aborts. A call that throws is retried. */
 export interface UpkeepIo {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
-  readCluster(identity: MemberIdentity): Promise<ObservedCluster>;
+  readCluster(identity: MemberIds): Promise<ObservedCluster>;
   /** Keeps the member listed with this machine's peer URLs. */
-  updatePeerUrls(location: ClusterLocation, own: Member): Promise<void>;
+  updatePeerUrls(location: ClusterLocation, own: ReportedMember): Promise<void>;
   /** Makes one attempt. @throws the error that would stop a newcomer. */
   checkHealing(location: ClusterLocation): Promise<void>;
-  backUp(identity: MemberIdentity): Promise<void>;
-  openMaintenance(identity: MemberIdentity): Maintenance;
+  backUp(identity: MemberIds): Promise<void>;
+  openMaintenance(identity: MemberIds): Maintenance;
   /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
 }
@@ -62,9 +60,9 @@ interface ReportTarget {
 }
 
 interface ListedMember {
-  readonly identity: MemberIdentity;
+  readonly identity: MemberIds;
   readonly location: ClusterLocation;
-  readonly own: Member;
+  readonly own: ReportedMember;
 }
 
 /** Runs until the signal aborts, and then clears its faults. Never rejects, because the member must keep running. */
@@ -187,7 +185,7 @@ class UpkeepRun {
     const { machine, askAgent } = this.#context;
     const stored = machine.disk.readIdentity();
     if (stored === undefined) return {};
-    const identity = { clusterId: BigInt(`0x${stored.clusterId}`), memberId: BigInt(`0x${stored.memberId}`) };
+    const identity = { clusterId: stored.clusterId, memberId: stored.memberId };
     const status = await askAgent({ id: identity.memberId, peerUrls: machine.contact.peerUrls });
     const { role = "starting", cluster, fault } = status?.member ?? {};
     if (cluster === undefined) return { fault: fault ?? (role === "starting" ? undefined : NO_MEMBER_LIST) };
@@ -204,7 +202,7 @@ class UpkeepRun {
       listed: {
         identity,
         location: { id: identity.clusterId, peerUrls },
-        own: { ...own, id: identity.memberId },
+        own,
       },
     };
   }
@@ -219,7 +217,7 @@ class UpkeepRun {
     if (isMovedLearner(own, machine.contact)) return;
     const clock = this.#clock;
     const cluster = machine.openMembers(askAgent, this.#signal).openCluster(location);
-    const probe = createLearnerProbe(this.#context, formatId(location.id), this.#signal);
+    const probe = createLearnerProbe(this.#context, location.id, this.#signal);
     const replacement = own.isLearner
       ? new Replacement(cluster, clock, machine.logger, probe)
       : new Replacement(cluster, { now: clock.now, sleep: () => clock.sleep(RETRY_MS) }, silentLogger, probe);
@@ -259,7 +257,7 @@ class UpkeepRun {
    * Also reports to the previous token, so that the old DNS name stays correct for applications that have not moved
    * yet. A failure does not count as a fault of this machine, because whoever has the old secret can cause one.
    */
-  async #reportToPrevious(identity: MemberIdentity): Promise<void> {
+  async #reportToPrevious(identity: MemberIds): Promise<void> {
     const { token, machine } = this.#context;
     if (token.previous === undefined) return;
     let isFailing = false;
@@ -277,13 +275,13 @@ class UpkeepRun {
     });
   }
 
-  #report(identity: MemberIdentity, { token, logger, onFault }: ReportTarget): Promise<never> {
+  #report(identity: MemberIds, { token, logger, onFault }: ReportTarget): Promise<never> {
     const { machine, lineage } = this.#context;
     const { date } = this.#clock;
     const checker = new MemberChecker(this.#context, identity.clusterId, this.#signal);
     const watch = new HealthWatch({
-      id: formatId(identity.memberId),
-      clusterId: formatId(identity.clusterId),
+      id: identity.memberId,
+      clusterId: identity.clusterId,
       secretId: abbreviateToken(token.name),
       agentPort: () => machine.contact.agentPort,
       healingFault: () => this.#healingFault,
@@ -357,12 +355,12 @@ const LEARNER_POLL_MS = 5000;
  */
 async function removeStalledLearners(
   context: AgentContext,
-  { clusterId, memberId }: MemberIdentity,
+  { clusterId, memberId }: MemberIds,
   signal: AbortSignal,
 ): Promise<never> {
   const { machine, askAgent } = context;
   const clock = machine.clock(signal);
-  const probe = createLearnerProbe(context, formatId(clusterId), signal);
+  const probe = createLearnerProbe(context, clusterId, signal);
   /** Waits for the next poll. Returns all members' peer URLs if this member leads and there is a learner to watch. */
   const awaitTurn = async (): Promise<readonly string[] | undefined> => {
     await clock.sleep(LEARNER_POLL_MS);

@@ -44,9 +44,9 @@ export interface Maintenance {
   /** If the call fails, the member may still be defragmenting. */
   defragment(): Promise<void>;
   /** Transfers the leadership. It only works on the leader. */
-  moveLeader(targetId: bigint): Promise<void>;
+  moveLeader(targetId: string): Promise<void>;
   /** Disarms the NOSPACE alarm that the given member has raised, even if that member has been removed since. */
-  disarm(memberId: bigint): Promise<void>;
+  disarm(memberId: string): Promise<void>;
 }
 
 /** The pause between two rounds: normally, while the NOSPACE alarm is raised or the member has no leader, and after a fault. */
@@ -55,7 +55,7 @@ const ROUND_MS = { normal: 5000, full: 1000, fault: 30_000 };
 const LEADER_ROUNDS = 3;
 
 export interface SpaceIo {
-  readonly memberId: bigint;
+  readonly memberId: string;
   readonly maintenance: Maintenance;
   /** Makes a linearizable read at this machine's member. */
   readCluster(): Promise<ObservedCluster>;
@@ -170,7 +170,7 @@ export class SpaceKeeper {
         member: formatMemberLabel(decision.member),
       });
     }
-    for (const { member } of alarms) await this.#io.maintenance.disarm(BigInt(`0x${member}`));
+    for (const { member } of alarms) await this.#io.maintenance.disarm(member);
     logger.info("disarmed the NOSPACE alarm, because the members have room again");
   }
 

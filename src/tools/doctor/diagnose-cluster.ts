@@ -12,7 +12,7 @@ import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
 import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
@@ -243,7 +243,7 @@ function findLikeliestCluster(
   const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
   const answers = own.length > 0 ? own : all;
   const countVotes = ({ members }: RemoteCluster): number =>
-    answers.filter((each) => isSameMemberList(each.members, members)).length;
+    answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;
   return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
 }
 

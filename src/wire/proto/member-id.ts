@@ -43,6 +43,18 @@ export function formatId(id: bigint): string {
   return id.toString(16);
 }
 
+/** The inverse of `formatId`. @param text Hex digits that have been checked already. */
+export function toNumericId(text: string): bigint {
+  return BigInt(`0x${text}`);
+}
+
+/** Returns a member as the agent and the signed messages write it. */
+export function withHexId<T extends { readonly id: bigint }>(
+  member: T,
+): Omit<T, "id"> & { readonly id: string } {
+  return { ...member, id: formatId(member.id) };
+}
+
 function hashToId(hash: Uint8Array): bigint {
-  return BigInt(`0x${bytesToHex(hash.subarray(0, ID_BYTES))}`);
+  return toNumericId(bytesToHex(hash.subarray(0, ID_BYTES)));
 }

@@ -18,7 +18,7 @@ async function listenAsMember(server: Server, scheme: string) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => void server.close());
   const peerUrls = [`${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`];
-  return { id: 1n, name: "b", peerUrls, clientUrls: [], isLearner: false };
+  return { id: "1", name: "b", peerUrls, clientUrls: [], isLearner: false };
 }
 
 async function createStateProbe(
@@ -34,7 +34,7 @@ async function createStateProbe(
   // Stub the request for the member list. It fails in every case anyway, but for a paused member only after a timeout.
   vi.spyOn(probe, "readViews").mockResolvedValue([]);
   const member = await listenAsMember(server, scheme);
-  return async () => (await probe.probeMember(member, 1n)).state;
+  return async () => (await probe.probeMember(member, "1")).state;
 }
 
 test.skipIf(!HAS_OPENSSL)(
@@ -81,7 +81,7 @@ test("peer traffic comes from the member's agent, and from its client URL only i
       Promise.resolve(status as MachineStatus),
     );
     const traffic = await probe.readTraffic([{ ...member, clientUrls: member.peerUrls }]);
-    return traffic.get(1n)?.receivedBytes.get(2n);
+    return traffic.get("1")?.receivedBytes.get("2");
   };
   expect(
     await read({ member: { role: "leader", traffic: { receivedBytes: { 2: 7 }, sendFailures: {} } } }),

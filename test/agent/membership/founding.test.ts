@@ -1,6 +1,8 @@
 /** The founding decision, with the real client and a scripted service. */
+
 import { expect, test } from "vitest";
-import { Founding, type PeerView } from "#agent/membership/founding.ts";
+import { Founding } from "#agent/membership/founding.ts";
+import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Envelope } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -41,7 +43,7 @@ interface ScriptedResponse {
  */
 function machine(
   answer: (nowMs: number) => ScriptedResponse,
-  { joinOnly = false, views = [] as PeerView[], isReachable = (_nowMs: number): boolean => true } = {},
+  { joinOnly = false, views = [] as ClusterMembers[], isReachable = (_nowMs: number): boolean => true } = {},
 ) {
   const seen = { nowMs: 1, nonce: undefined as string | undefined, posts: [] as Envelope[], requests: 0 };
   const request = (_url: URL, { body }: { body?: unknown }) => {
@@ -150,7 +152,7 @@ test.for<[string, ScriptedResponse, Parameters<typeof machine>[1]]>([
   [
     "a listed founder that already runs",
     { descriptor: descriptor(2), registrations: [registration("b")] },
-    { views: [{ clusterId: 1n, members: [] }] },
+    { views: [{ clusterId: "1", members: [] }] },
   ],
 ])("with %s, a machine does not register, and waits for a report", async ([, answer, options]) => {
   const { founding, seen } = machine((nowMs) => (nowMs < MINUTE ? answer : { ...answer, report }), options);

@@ -6,7 +6,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 const SURVEY_MS = 2000;
 const NEWCOMER = { name: "new", peerUrls: ["new"], size: 3 };
 
-/** Member 1 leads, and member 3 does not answer. Time passes only in surveys and sleeps. */
+/** ReportedMember 1 leads, and member 3 does not answer. Time passes only in surveys and sleeps. */
 function createCluster() {
   const state = {
     nowMs: 0,
@@ -16,7 +16,7 @@ function createCluster() {
     removedAtMs: 0,
     onLock: (): unknown => undefined,
   };
-  let members = [1n, 2n, 3n].map((id) => ({
+  let members = ["1", "2", "3"].map((id) => ({
     id,
     name: `m${id}`,
     peerUrls: [`url${id}`],
@@ -32,17 +32,17 @@ function createCluster() {
     async survey() {
       await sleep(SURVEY_MS);
       const receivedBytes = new Map([
-        [2n, state.nowMs],
-        [3n, state.heardBytes],
+        ["2", state.nowMs],
+        ["3", state.heardBytes],
       ]);
       return {
         connection: state.connection,
         term: state.term,
         members,
         record: undefined,
-        answering: new Set([1n, 2n]),
+        answering: new Set(["1", "2"]),
         listening: new Set(),
-        traffic: new Map([[1n, { isLeader: true, receivedBytes, sendFailures: new Map() }]]),
+        traffic: new Map([["1", { isLeader: true, receivedBytes, sendFailures: new Map() }]]),
         hasLearners: true,
       };
     },
@@ -55,7 +55,7 @@ function createCluster() {
       members = members.filter(({ id }) => id !== removed);
       return done();
     },
-    add: () => Promise.resolve({ memberId: 4n, members }),
+    add: () => Promise.resolve({ memberId: "4", members }),
     promote: done,
     hasDifferentKeys: () => Promise.resolve(false),
   };
@@ -66,7 +66,7 @@ test.for(["connection", "term"] as const)(
   "silence that was observed in one %s does not count in the next",
   async (field) => {
     const { state, replacement } = createCluster();
-    const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get(3n)?.type;
+    const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get("3")?.type;
     expect([await look(), await look()]).toEqual(["unknown", "silent"]);
     state[field]++;
     expect([await look(), await look()]).toEqual(["unknown", "silent"]);

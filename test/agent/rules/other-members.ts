@@ -9,7 +9,7 @@ export function makeSized(fileMb: number, inUseMb = fileMb, more: Partial<Member
 
 export function makeOther(n: number, member = makeSized(1), more: Partial<MachineStatus> = {}): OtherMember {
   return {
-    member: { ...makeMember(n), id: BigInt(n) },
+    member: { ...makeMember(n), id: String(n) },
     isRunning: true,
     status: makeMachine(n, { member, managesSpace: true, freeBytes: 1e10, ...more }),
   };

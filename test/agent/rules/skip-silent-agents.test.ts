@@ -5,10 +5,10 @@ test("an agent that was silent is not waited for, until one of its late answers 
   let answer: Promise<string | undefined> = Promise.resolve(undefined);
   const query = skipSilentAgents(() => answer, { now: () => 0, sleep: () => Promise.resolve() });
   const answerLate = () => new Promise<string>((resolve) => setImmediate(resolve, "status"));
-  await query({ id: 1n });
+  await query({ id: "1" });
   answer = answerLate();
-  expect(await query({ id: 1n })).toBeUndefined();
+  expect(await query({ id: "1" })).toBeUndefined();
   await answer;
   answer = answerLate();
-  expect(await query({ id: 1n })).toBe("status");
+  expect(await query({ id: "1" })).toBe("status");
 });

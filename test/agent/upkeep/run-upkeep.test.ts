@@ -25,8 +25,8 @@ const readAs = (clusterId: string) => () => Promise.resolve({ clusterId, members
 /** Runs the upkeep of the leader a1. Each agent's port is its member's ID. */
 function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
   const faults = new Map<string, unknown>();
-  const silent = new Set<bigint>();
-  const changes = new Map<bigint, () => Partial<MachineStatus>>();
+  const silent = new Set<string>();
+  const changes = new Map<string, () => Partial<MachineStatus>>();
   const cluster = { survey: () => Promise.resolve({ members: [] }), close: () => undefined };
   const context = {
     machine: {
@@ -40,14 +40,14 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
         sleep: (ms: number) => sleep(ms, signal),
       }),
       openMembers: () => ({
-        readViews: () => Promise.resolve([{ clusterId: BigInt(`0x${clusterId}`) }]),
+        readViews: () => Promise.resolve([{ clusterId: clusterId }]),
         openCluster: () => cluster,
       }),
     },
     token: new TokenReader(service.key.token, () => service, openReportMemory(service.key.token), Date.now),
-    askAgent: ({ id }: { id: bigint }) => {
+    askAgent: ({ id }: { id: string }) => {
       const status = {
-        agentPort: Number(id),
+        agentPort: Number.parseInt(id, 16),
         activity: { type: "running" },
         member: { role: "follower", cluster: { clusterId, members } },
         ...changes.get(id)?.(),
@@ -86,7 +86,7 @@ test("a member whose agent falls silent stays up and keeps its agent's port, als
   const service = new FakeService();
   const { silent } = start(service);
   await pass(10);
-  silent.add(0xa2n);
+  silent.add("a2");
   await pass(120);
   expect(service.accepted).toHaveLength(2);
   expect(service.report?.health?.members[1]).toMatchObject({ state: "up", isAgentSilent: true });
@@ -98,7 +98,7 @@ test("a member that hangs is reported as stuck and leaves DNS, although it claim
   const service = new FakeService();
   const { changes } = start(service);
   await pass(10);
-  changes.set(0xa2n, () => ({ member: { role: "leader", serves: false } }));
+  changes.set("a2", () => ({ member: { role: "leader", serves: false } }));
   await pass(10);
   expect(service.report?.health?.members.map(({ state, condition }) => `${state} ${condition}`)).toEqual([
     "up healthy",
@@ -111,8 +111,8 @@ test("a member whose agent is silent is stuck once the leader no longer hears it
   const service = new FakeService();
   const { silent, changes } = start(service);
   await pass(10);
-  silent.add(0xa2n).add(0xa3n);
-  changes.set(0xa1n, () => ({
+  silent.add("a2").add("a3");
+  changes.set("a1", () => ({
     member: { role: "leader", traffic: { receivedBytes: { a2: 7, a3: Date.now() }, sendFailures: {} } },
   }));
   await pass(20);
@@ -128,7 +128,7 @@ test.for([
 ] as const)("a report quotes the error %j of a failed member as %j", async ([problem, error]) => {
   const service = new FakeService();
   const failure = { problem, attempts: 3, forMs: 9000 };
-  start(service).changes.set(0xa2n, () => ({ activity: { type: "failed" }, member: undefined, failure }));
+  start(service).changes.set("a2", () => ({ activity: { type: "failed" }, member: undefined, failure }));
   await pass(10);
   expect(service.report?.health?.members[1]).toMatchObject({
     state: "unreachable",

@@ -1,4 +1,5 @@
 /** The checks that precede a member change, against real etcd. */
+
 import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -16,6 +17,7 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { withAgent } from "./under-join.ts";
 
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
@@ -60,11 +62,11 @@ test("a survey sees a learner that started on another cluster's database, and an
   const config = buildNodeConfig();
   const access = openClusterAccess(config, readEtcdctlCredentials({}));
   const { clusterId: id } = await getMembers(voter.peerUrl, { timeoutMs: 60_000 });
-  const location = { id, peerUrls: [voter.peerUrl], listed: () => Promise.resolve([]) };
+  const location = { id: formatId(id), peerUrls: [voter.peerUrl], listed: () => Promise.resolve([]) };
   const cluster = new EtcdCluster(location, access, new PeerProbe(access, new AbortController().signal));
   lab.onClose(() => cluster.close());
   const [learner, own] = [other, voter].map(({ name, peerUrl }) => ({
-    id: 0n,
+    id: "0",
     name,
     peerUrls: [peerUrl],
     clientUrls: [],

@@ -19,6 +19,7 @@ import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 
 test("a member with users shows a failed backup until the next one is stored, with its position in the log", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
@@ -53,10 +54,9 @@ test("a member with users shows a failed backup until the next one is stored, wi
   } as AgentContext;
   const store = { current: EMPTY_STATE, remember: () => undefined };
   const agent = { ...local, backups: new MachineBackups({ ...local, store }) };
-  const { clusterId, nodeId: memberId } = readMetadata(join(dataDir, "member/wal"));
-  await expect(keepBackingUp(settings, agent, { clusterId, memberId }, stop.signal)).rejects.toThrow(
-    "stopped",
-  );
+  const { clusterId, nodeId } = readMetadata(join(dataDir, "member/wal"));
+  const ids = { clusterId: formatId(clusterId), memberId: formatId(nodeId) };
+  await expect(keepBackingUp(settings, agent, ids, stop.signal)).rejects.toThrow("stopped");
 
   expect(seen).toEqual([expect.stringContaining(`cannot list the backups: ${backupTo}`), undefined]);
   const [backup] = (await openDisk({ dataDir, backupTo }).listBackups(undefined, RUNNING)) ?? [];

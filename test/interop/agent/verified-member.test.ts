@@ -1,4 +1,5 @@
 /** A joining machine finds impostors at the addresses in a signed report. */
+
 import { expect, test } from "vitest";
 import type { ClusterLocation } from "#agent/machine.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
@@ -24,6 +25,7 @@ import { eventually, observe, retryUntilAccepted } from "#test/support/lab/event
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
+import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import { FakeMember } from "./fake-member.ts";
 
 const FLAGS = ["--strict-reconfig-check=false", "--bcrypt-cost=4"];
@@ -80,10 +82,13 @@ test("a removal that a fake member provokes and rejects is not repeated at the r
   fake.onCall = (name) => name === "MemberRemove" && fake.close();
 
   const listed = (): Promise<string[]> => Promise.resolve(peerUrls);
-  const { replacement } = createNewcomer(lab, { id, peerUrls: self.peerUrls, listed });
+  const { replacement } = createNewcomer(lab, { id: formatId(id), peerUrls: self.peerUrls, listed });
   const entry = await replacement.join(NEWCOMER);
   expect(fake.calls).toContain("MemberRemove");
-  expect(entry).toMatchObject({ type: "full", members: members.map((member) => ({ id: member.id })) });
+  expect(entry).toMatchObject({
+    type: "full",
+    members: members.map((member) => ({ id: formatId(member.id) })),
+  });
 });
 
 test("a fake that copies a dead member and claims to lead gets no call, and its metrics name no leader", async (context) => {
@@ -100,10 +105,13 @@ test("a fake that copies a dead member and claims to lead gets no call, and its 
   const fake = await new FakeMember(id, behindLink, members).listen(lab);
 
   // The others still have to elect a leader, so the fake is at first the only one that claims to lead.
-  const { cluster } = createNewcomer(lab, { id, peerUrls: members.flatMap(({ peerUrls }) => peerUrls) });
+  const { cluster } = createNewcomer(lab, {
+    id: formatId(id),
+    peerUrls: members.flatMap(({ peerUrls }) => peerUrls),
+  });
   const { traffic } = await eventually("a survey succeeds", () => cluster.survey());
   expect(fake.calls).toEqual([]);
-  expect(traffic.get(self.id)?.isLeader).not.toBe(true);
+  expect(traffic.get(formatId(self.id))?.isLeader).not.toBe(true);
 });
 
 test("an etcd with the same cluster ID and CA at a former member's address gets neither the password nor the newcomer", async (context) => {
@@ -146,7 +154,7 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
   const environment = { ETCDCTL_USER: "root:secret", ETCDCTL_CACERT: ca };
   const own = "https://127.0.0.1:1";
   const flags = [...peerTls, `--initial-advertise-peer-urls=${own}`];
-  const { replacement } = createNewcomer(lab, { id, peerUrls }, environment, ...flags);
+  const { replacement } = createNewcomer(lab, { id: formatId(id), peerUrls }, environment, ...flags);
   const logins = async (): Promise<string | undefined> =>
     /^grpc_server_started_total\{grpc_method="Authenticate".* (\d+)$/m.exec(
       await lab.ok("curl", ["-s", "--cacert", ca, `${impostor.clientUrl}/metrics`]),
@@ -160,7 +168,12 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
   expect(await logins()).toBe("0");
 
   // With one against one, nobody can tell which is real.
-  const tied = createNewcomer(lab, { id, peerUrls: peerUrls.slice(0, 2) }, environment, ...flags);
+  const tied = createNewcomer(
+    lab,
+    { id: formatId(id), peerUrls: peerUrls.slice(0, 2) },
+    environment,
+    ...flags,
+  );
   await expect(tied.cluster.survey()).rejects.toThrow("disagree about the members");
   expect(await logins()).toBe("0");
 });
@@ -172,9 +185,9 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
     const { peerUrl, clientUrl } = await startSingleMember(lab, etcd, "only");
     await enableAuth(lab, etcd, clientUrl);
     const { clusterId: id, members } = await waitForCluster(peerUrl);
-    expect((await createNewcomer(lab, { id, peerUrls: [peerUrl] }).cluster.survey()).members).toMatchObject(
-      members,
-    );
+    expect(
+      (await createNewcomer(lab, { id: formatId(id), peerUrls: [peerUrl] }).cluster.survey()).members,
+    ).toMatchObject(members.map(withHexId));
   },
 );
 
@@ -182,7 +195,7 @@ test("the password is not sent to a client URL at which another member answers, 
   const [lab] = openLab(context, etcd35);
   const self = await createUnknownMember(7n);
   const fake = await new FakeMember(1n, self).listen(lab);
-  const { cluster } = createNewcomer(lab, { id: 1n, peerUrls: self.peerUrls });
+  const { cluster } = createNewcomer(lab, { id: "1", peerUrls: self.peerUrls });
   const own = fake.header;
   fake.header = { ...own, memberId: 8n };
   await expect(cluster.survey()).rejects.toThrow("answers as member 8 of cluster 1, not as member 7");
@@ -194,7 +207,7 @@ test("the password is not sent to a client URL at which another member answers, 
   fake.disconnect();
   fake.calls.length = 0;
   await expect(lock?.write(undefined)).rejects.toThrow("cannot write");
-  await expect(cluster.remove(9n, 5000)).rejects.toThrow("cannot remove");
+  await expect(cluster.remove("9", 5000)).rejects.toThrow("cannot remove");
   await lock?.release();
   expect(fake.calls).toEqual([]);
   expect((await cluster.survey()).connection).not.toBe(first.connection);
@@ -213,12 +226,12 @@ test("after a leader change, the newcomer verifies the new leader and promotes t
   );
   await enableAuth(lab, etcd, old.clientUrl);
   const { cluster } = createNewcomer(lab, {
-    id: (await waitForCluster(old.peerUrl)).clusterId,
+    id: formatId((await waitForCluster(old.peerUrl)).clusterId),
     peerUrls: [learner.peerUrl],
   });
   await eventually("a survey succeeds", () => cluster.survey());
   await etcdctl(lab, etcd, [old.clientUrl], "3", "--user=root:secret", "move-leader", next?.id ?? "");
   await expect(cluster.survey()).rejects.toThrow(/leader/);
   await eventually("a survey succeeds at the new leader", () => cluster.survey());
-  await retryUntilAccepted(NOT_IN_SYNC_YET, () => cluster.promote(BigInt(`0x${learner.id}`), 5000));
+  await retryUntilAccepted(NOT_IN_SYNC_YET, () => cluster.promote(learner.id, 5000));
 });

@@ -12,7 +12,6 @@ import type { Attempt, OpenAttempt } from "#agent/rules/recovery/attempt.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Data } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
-import { parseId, toMember } from "./etcd/log.ts";
 import type { Process } from "./process.ts";
 import type { World } from "./world.ts";
 
@@ -86,12 +85,11 @@ export class Attacker implements AgentApi {
     let isFooled = false;
     let isConnected = false;
     client.survey = async () => {
-      isFooled =
-        !isConnected && this.cluster !== undefined && parseId(this.cluster.clusterId) === location.id;
+      isFooled = !isConnected && this.cluster !== undefined && this.cluster.clusterId === location.id;
       isConnected = !isFooled;
       if (!isFooled) return survey();
       await process.sleep(10, signal);
-      const members = MEMBERS.map(toMember);
+      const members = MEMBERS;
       return {
         connection: 0,
         members,

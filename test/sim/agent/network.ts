@@ -4,11 +4,9 @@ import type { AgentNetwork, MemberNetwork } from "#agent/machine.ts";
 import { type AgentApi, type BackupRequest, NoAnswerError } from "#agent/rules/agent-api.ts";
 import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { ATTACKER_ADDRESS, ATTACKER_URL } from "./attacker.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
-import { parseId, toMember } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
 import type { Computer, Process } from "./process.ts";
 import { TRAP_HOST } from "./service.ts";
@@ -106,13 +104,13 @@ export class Network {
             [],
         );
         return views.map(({ clusterId, members }) => ({
-          clusterId: parseId(clusterId),
-          members: members.map(toMember),
+          clusterId,
+          members,
         }));
       },
       isServing: async ({ id, peerUrls }) => {
         await this.#dial(process, peerUrls);
-        return this.findMember(process.place, peerUrls[0])?.id === formatId(id);
+        return this.findMember(process.place, peerUrls[0])?.id === id;
       },
       observeProtection: async ({ peerUrls }) => {
         await this.#dial(process, peerUrls);

@@ -21,7 +21,6 @@ import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
-import { parseId } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
 import { type Computer, Process } from "./process.ts";
 import type { World } from "./world.ts";
@@ -227,7 +226,7 @@ export class Operator implements Computer {
   ): Promise<void> {
     const { states, time } = this.#world;
     const client = new ClusterClient(process, {
-      id: parseId(cluster.clusterId),
+      id: cluster.clusterId,
       peerUrls: cluster.members.flatMap(({ peerUrls }) => peerUrls),
     });
     client.checkRemoval = watchDeparture(check, time.now + DEPARTURE_MS / 2);

@@ -3,11 +3,10 @@
  * 4.3). `config-model.ts` computes the majorities and configurations.
  */
 
-import { isMajority } from "#lib/quorum.ts";
 import { describeConfig } from "#raft/conf.ts";
 import { type HardState, type Message, MessageType } from "#raft/message.ts";
 import { COMPACTED } from "#raft/storage.ts";
-import { toConfState } from "../config-model.ts";
+import { isMajority, toConfState } from "../config-model.ts";
 import type { Member } from "../member.ts";
 import { type Checker, type GroupView, Violation } from "./checker.ts";
 

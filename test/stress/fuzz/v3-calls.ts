@@ -64,11 +64,11 @@ function readKeysAt({ v3 }: RunningNode, revision: number): Uint8Array {
   return encodeRangeResponse({ ...v3.node.machine.kv.range(everything), header: undefined });
 }
 
-async function sendCalls(random: Random, { v3: ports }: RunningNode): Promise<void> {
-  const { node } = ports;
+async function sendCalls(random: Random, { v3: operations }: RunningNode): Promise<void> {
+  const { node } = operations;
   const findings: unknown[] = [];
   const api = createV3Api({
-    ports,
+    operations,
     tokens: { simple: new SimpleTokens(300_000), jwt: undefined },
     // Calls name their user by certificate, so they still get through once a random call has enabled auth.
     clientCertAuth: true,

@@ -12,19 +12,19 @@ import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import { selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
 import type { RetentionFacts } from "#agent/rules/backups/retention.ts";
-import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { ListedBackup, MemberIds } from "#agent/rules/machine-status.ts";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import type { MemberConnection, MemberIdentity } from "#wire/etcd/member-connection.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
 import { explainSnapshotError, listSharedDisks, readClusterHead, saveSnapshot } from "../save-snapshot.ts";
 
 export interface RunningBackupInput extends BackupStoreAccess {
   readonly settings: AgentSettings;
-  readonly identity: MemberIdentity;
+  readonly identity: MemberIds;
   /**
    * The cluster's position, from a linearizable read just before the job. The job takes the log index from the
    * snapshot, and also the revision if the snapshot's is higher.

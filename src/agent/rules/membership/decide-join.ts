@@ -6,9 +6,9 @@ import {
   type InitialCluster,
 } from "#client/registration/initial-cluster.ts";
 import type { Registrant } from "#client/registration/rules.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { toNumericId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isReachable, type Observation } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 import { getStallLimitMs } from "./watch-learner.ts";
@@ -29,7 +29,7 @@ export type JoinDecision = { readonly reason: string } & (
   | { readonly type: "wait"; readonly leftMs?: number }
   | { readonly type: "full" }
   | { readonly type: "add" }
-  | { readonly type: "remove" | "promote"; readonly member: Member }
+  | { readonly type: "remove" | "promote"; readonly member: ReportedMember }
 );
 
 /**
@@ -37,7 +37,7 @@ export type JoinDecision = { readonly reason: string } & (
  * @param isAddRejected Whether the cluster has just rejected this machine's addition because a member is down.
  */
 export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boolean): JoinDecision {
-  const isAlive = ({ id }: Member): boolean => seen.liveness.get(id)?.type === "alive";
+  const isAlive = ({ id }: ReportedMember): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
   const full = self.isSpare ? "wait" : "full";
   // This machine could not use its peer URL while something else listens there, even if that is a member that hangs.
@@ -73,7 +73,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
   // Before etcd 3.4, a new member is added as a voter and raises the quorum before it runs, so dead voters must be
   // removed first.
   // The same goes for a voter that hangs. It would answer a new member with the old member list, which makes etcd exit.
-  const isHung = (member: Member): boolean =>
+  const isHung = (member: ReportedMember): boolean =>
     getSilenceMs(member, seen) >= 0 && seen.answering.has(member.id);
   const mayAdd = hasVacancy && !isAddRejected && seen.hasLearners && !voters.some(isHung);
   if (missing !== undefined && !mayAdd) return decideDeadRemoval(missing, self, seen);
@@ -84,7 +84,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
  * Describes a live member that has this machine's name or peer URL. etcd publishes its name at each start, so if a copy
  * of a member's disk has run here, the original is now listed under this machine's name.
  */
-function describeDuplicate(duplicate: Member, self: Newcomer, seen: Observation): string {
+function describeDuplicate(duplicate: ReportedMember, self: Newcomer, seen: Observation): string {
   const member = describeLiveness(duplicate, seen);
   if (sharesUrl(duplicate, self)) return `${member}; it has this machine's peer URL`;
   return `${member}; it has this machine's name, so choose another --name, or restart the member at ${duplicate.peerUrls.join(",")} if a copy of its disk has run here`;
@@ -94,7 +94,7 @@ function describeDuplicate(duplicate: Member, self: Newcomer, seen: Observation)
  * Decides whether to promote a learner or to wait. Any machine may promote the learner that the join record names, in
  * case the learner's own machine fails to.
  */
-export function decidePromotion(member: Member, seen: Observation): JoinDecision {
+export function decidePromotion(member: ReportedMember, seen: Observation): JoinDecision {
   const { record, answering, learner } = seen;
   const label = `learner ${formatMemberLabel(member)}`;
   if (findJoiningLearner({ members: [member], record }) === undefined)
@@ -122,7 +122,7 @@ export function decidePromotion(member: Member, seen: Observation): JoinDecision
 export function findJoiningLearner({
   members,
   record,
-}: Pick<Survey, "members" | "record">): Member | undefined {
+}: Pick<Survey, "members" | "record">): ReportedMember | undefined {
   if (record?.step !== "add" && record?.step !== "promote") return undefined;
   return members.find((member) => member.isLearner && sharesUrl(member, record));
 }
@@ -134,7 +134,7 @@ export function findJoiningLearner({
 export function decideStalledRemoval(
   seen: Observation,
   replaceAfterMs: number,
-): (JoinDecision & { readonly member: Member }) | undefined {
+): (JoinDecision & { readonly member: ReportedMember }) | undefined {
   const { learner } = seen;
   const member = findJoiningLearner(seen);
   const limitMs = getStallLimitMs(replaceAfterMs);
@@ -144,7 +144,7 @@ export function decideStalledRemoval(
   return { type: "remove", member, reason };
 }
 
-function decideDeadRemoval(member: Member, self: Newcomer, seen: Observation): JoinDecision {
+function decideDeadRemoval(member: ReportedMember, self: Newcomer, seen: Observation): JoinDecision {
   // A learner with our address is left over from our own earlier attempt. It has no vote, so there is no need to wait.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
   const reason = describeLiveness(member, seen);
@@ -159,7 +159,7 @@ function decideDeadRemoval(member: Member, self: Newcomer, seen: Observation): J
 }
 
 /** Returns how long the member has been silent or has kept exiting, or -1 if it does neither. */
-function getSilenceMs({ id }: Member, { liveness, startMs }: Observation): number {
+function getSilenceMs({ id }: ReportedMember, { liveness, startMs }: Observation): number {
   const state = liveness.get(id);
   return state?.type === "silent" || state?.type === "failed" ? Math.max(0, startMs - state.sinceMs) : -1;
 }
@@ -168,18 +168,18 @@ function getSilenceMs({ id }: Member, { liveness, startMs }: Observation): numbe
  * Sorts the member that has been silent longest first. Members that died before the observation began are ordered by
  * the number of failed sends to them.
  */
-function compareAbsence(a: Member, b: Member, seen: Observation): number {
-  const countFailures = ({ id }: Member): number =>
+function compareAbsence(a: ReportedMember, b: ReportedMember, seen: Observation): number {
+  const countFailures = ({ id }: ReportedMember): number =>
     [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
   return (
     getSilenceMs(b, seen) - getSilenceMs(a, seen) ||
     countFailures(b) - countFailures(a) ||
-    Number(a.id - b.id)
+    Number(toNumericId(a.id) - toNumericId(b.id))
   );
 }
 
 /** Returns a sentence about a member's liveness, such as `member infra1 (8e9e05c52164694d) answers this machine`. */
-export function describeLiveness(member: Member, seen: Observation): string {
+export function describeLiveness(member: ReportedMember, seen: Observation): string {
   const label = `${member.isLearner ? "learner" : "member"} ${formatMemberLabel(member)}`;
   const state = seen.liveness.get(member.id);
   if (state?.type === "failed") return `${label} keeps exiting, as its agent says`;
@@ -190,15 +190,15 @@ export function describeLiveness(member: Member, seen: Observation): string {
 }
 
 /** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs are used instead. */
-export function formatMemberLabel({ id, name, peerUrls }: Member): string {
-  return `${name || peerUrls.join(",")} (${formatId(id)})`;
+export function formatMemberLabel({ id, name, peerUrls }: ReportedMember): string {
+  return `${name || peerUrls.join(",")} (${id})`;
 }
 
-export function sharesUrl(a: Pick<Member, "peerUrls">, b: Pick<Member, "peerUrls">): boolean {
+export function sharesUrl(a: Pick<ReportedMember, "peerUrls">, b: Pick<ReportedMember, "peerUrls">): boolean {
   return a.peerUrls.some((url) => b.peerUrls.includes(url));
 }
 
-export function listVoters({ members }: Pick<Survey, "members">): readonly Member[] {
+export function listVoters({ members }: Pick<Survey, "members">): readonly ReportedMember[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
 
@@ -208,12 +208,12 @@ export function listVoters({ members }: Pick<Survey, "members">): readonly Membe
  * them by peer URL.
  */
 export function buildExistingCluster(
-  members: readonly Pick<Member, "id" | "peerUrls">[],
+  members: readonly Pick<ReportedMember, "id" | "peerUrls">[],
   token: string,
-  self?: Pick<Member, "id" | "name">,
+  self?: Pick<ReportedMember, "id" | "name">,
 ): InitialCluster {
   const values = members.map(({ id, peerUrls }) =>
-    formatMemberValue(id === self?.id ? self.name : formatId(id), peerUrls),
+    formatMemberValue(id === self?.id ? self.name : id, peerUrls),
   );
   return buildInitialCluster(values, token);
 }

@@ -1,29 +1,29 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 
-import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { findJoiningLearner, formatMemberLabel, listVoters } from "./decide-join.ts";
 import type { JoinRecord } from "./join-record.ts";
 
 /** A cluster, as its leader describes it after a linearizable read. */
 export interface Roster {
-  readonly members: readonly Member[];
+  readonly members: readonly ReportedMember[];
   readonly record: JoinRecord | undefined;
   /** Describes an alarm that blocks writes, and how to clear it. */
   readonly alarm?: string | undefined;
-  readonly leaderId: bigint;
+  readonly leaderId: string;
   /** The members that answered this machine. A voter must have answered a linearizable read. */
-  readonly healthy: ReadonlySet<bigint>;
+  readonly healthy: ReadonlySet<string>;
   /** The leader's count of bytes from each peer. It is read only while a voter is not healthy, and may be unavailable. */
-  readonly receivedBytes?: ReadonlyMap<bigint, number> | undefined;
+  readonly receivedBytes?: ReadonlyMap<string, number> | undefined;
 }
 
 /** Removes one member, or as many as exceed a size. */
 export type LeaveGoal = MemberRemovalGoal | { readonly size: number };
 
 export interface MemberRemovalGoal {
-  readonly id: bigint;
+  readonly id: string;
   /**
    * The token's size. The removal waits until the cluster has that many voters. Absent if the removal is forced, or if
    * the member is dead.
@@ -36,7 +36,7 @@ export type LeaveDecision =
   | { readonly type: "wait" | "reject"; readonly reason: string }
   /** Wait, because the cluster already has fewer copies of its data than it should. */
   | { readonly type: "hold"; readonly reason: string; readonly advice: string }
-  | { readonly type: "remove" | "elect"; readonly member: Member };
+  | { readonly type: "remove" | "elect"; readonly member: ReportedMember };
 
 /**
  * Chooses the next step towards the goal.
@@ -75,7 +75,7 @@ export function decideLeave(goal: LeaveGoal, seen: Roster, isUrgent: boolean): L
  * leave a complete cluster, and there is never more than one vacancy.
  */
 function holdForCopies(
-  member: Member,
+  member: ReportedMember,
   wantedSize: MemberRemovalGoal["wantedSize"],
   seen: Roster,
 ): LeaveDecision | undefined {
@@ -114,7 +114,7 @@ function holdForCopies(
  * Picks the member that a shrink removes next: a joining learner, then an unhealthy member, and then the member whose
  * name sorts last, as a StatefulSet does.
  */
-function findSurplusMember(size: number, seen: Roster): Member | undefined {
+function findSurplusMember(size: number, seen: Roster): ReportedMember | undefined {
   const voters = listVoters(seen);
   const learner = findJoiningLearner(seen);
   if (voters.length >= size && learner !== undefined) return learner;
@@ -123,7 +123,11 @@ function findSurplusMember(size: number, seen: Roster): Member | undefined {
   return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
 }
 
-function explainQuorumLoss(member: Member, others: readonly Member[], healthy: readonly Member[]): string {
+function explainQuorumLoss(
+  member: ReportedMember,
+  others: readonly ReportedMember[],
+  healthy: readonly ReportedMember[],
+): string {
   if (others.length === 0)
     return `${formatMemberLabel(member)} is the only voting member; add another one first`;
   const down = others.filter((other) => !healthy.includes(other));
@@ -133,4 +137,5 @@ function explainQuorumLoss(member: Member, others: readonly Member[], healthy: r
   );
 }
 
-const compareNames = (a: Member, b: Member): number => a.name.localeCompare(b.name, "en", { numeric: true });
+const compareNames = (a: ReportedMember, b: ReportedMember): number =>
+  a.name.localeCompare(b.name, "en", { numeric: true });

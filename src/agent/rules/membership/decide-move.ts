@@ -1,5 +1,5 @@
 /** Decides how a running member at a new address corrects the peer URLs in its cluster's member list. Pure. */
-import type { Member } from "#etcd/members/member.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import { formatMemberLabel, sharesUrl } from "./decide-join.ts";
 import { hasMoved } from "./decide-restart.ts";
@@ -8,7 +8,7 @@ export type MoveDecision =
   | { readonly type: "stay" }
   | { readonly type: "update"; readonly from: readonly string[] }
   /** Give `holder` these URLs first, because etcd rejects a URL that another member has. */
-  | { readonly type: "park"; readonly holder: Member; readonly to: readonly string[] }
+  | { readonly type: "park"; readonly holder: ReportedMember; readonly to: readonly string[] }
   | { readonly type: "wait"; readonly reason: string }
   | { readonly type: "reject"; readonly reason: string };
 
@@ -25,7 +25,10 @@ const LOCAL = /^unix|\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
  * so the flag may be stale or unset, and a change to a local or plain URL is rejected.
  * @param self This member's ID, and the peer URLs from its settings.
  */
-export function decideMove(self: Pick<Member, "id" | "peerUrls">, members: readonly Member[]): MoveDecision {
+export function decideMove(
+  self: Pick<ReportedMember, "id" | "peerUrls">,
+  members: readonly ReportedMember[],
+): MoveDecision {
   const own = members.find(({ id }) => id === self.id);
   if (own === undefined || !hasMoved(own, self)) return { type: "stay" };
   const from = own.peerUrls;
@@ -64,7 +67,7 @@ function takeParkingUrl(url: string, taken: Set<string>): string | undefined {
   return free;
 }
 
-export function isParked({ peerUrls }: Pick<Member, "peerUrls">): boolean {
+export function isParked({ peerUrls }: Pick<ReportedMember, "peerUrls">): boolean {
   return peerUrls.some((url) => PARKING_PORTS.some((port) => url.endsWith(`:${port}`)));
 }
 
@@ -77,7 +80,7 @@ export function isParked({ peerUrls }: Pick<Member, "peerUrls">): boolean {
 export function findDisplacedPeers(
   own: MachineStatus,
   machines: readonly MachineStatus[],
-): readonly Pick<Member, "id" | "peerUrls">[] {
+): readonly Pick<ReportedMember, "id" | "peerUrls">[] {
   const { clusterId, members = [] } = own.member?.cluster ?? {};
   const running = machines.filter(
     ({ data, member }) => member !== undefined && data?.clusterId === clusterId,
@@ -87,6 +90,6 @@ export function findDisplacedPeers(
     if (machine === undefined || peer.id === own.data?.memberId || !hasMoved(peer, machine)) return [];
     if (others.some(({ instance }) => instance !== machine.instance)) return [];
     const isDisplaced = members.some((each) => sharesUrl(each, machine) || isParked(each));
-    return isDisplaced ? { id: BigInt(`0x${peer.id}`), peerUrls: machine.peerUrls } : [];
+    return isDisplaced ? { id: peer.id, peerUrls: machine.peerUrls } : [];
   });
 }

@@ -1,23 +1,21 @@
 /** Decides whether a machine may start with the data on its disk (docs/internals/replacement.md, "Returning with data"). Pure. */
 
 import type { Registrant } from "#client/registration/rules.ts";
-import type { Member } from "#etcd/members/member.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { Descriptor } from "#wire/signed/messages.ts";
+import type { Descriptor, ReportedMember } from "#wire/signed/messages.ts";
 import { decideJoin, formatMemberLabel, type Newcomer, sharesUrl } from "./decide-join.ts";
 import { isReachable, type Observation } from "./liveness.ts";
 
 export type OwnData =
-  | { readonly type: "member"; readonly clusterId: bigint; readonly nodeId: bigint }
+  | { readonly type: "member"; readonly clusterId: string; readonly nodeId: string }
   /** `nodeId` is set if the data is known to belong to this member of the token's cluster. */
-  | { readonly type: "damaged"; readonly reason: string; readonly nodeId?: bigint | undefined };
+  | { readonly type: "damaged"; readonly reason: string; readonly nodeId?: string | undefined };
 
 export interface ReturningMachine extends Newcomer {
   readonly data: OwnData;
   /** The cluster that the token follows. */
-  readonly clusterId: bigint;
+  readonly clusterId: string;
   readonly rejoin: boolean;
   /** Whether the member was removed on purpose. */
   readonly hasLeft?: boolean;
@@ -48,11 +46,11 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
     self.rejoin
       ? ({ type: "rejoin", reason: problem } as const)
       : ({ type: "reject", code, problem, advice } as const);
-  const decideAfterRemoval = (nodeId: bigint): RestartDecision => {
+  const decideAfterRemoval = (nodeId: string): RestartDecision => {
     // A service manager may restart a member that has left on purpose. It must not join again, even with `--rejoin`.
     if (self.hasLeft)
-      return { type: "reject", code: "member_removed", removal: "left", ...describeLeft(formatId(nodeId)) };
-    const problem = `the data belongs to member ${formatId(nodeId)}, which was removed from the cluster`;
+      return { type: "reject", code: "member_removed", removal: "left", ...describeLeft(nodeId) };
+    const problem = `the data belongs to member ${nodeId}, which was removed from the cluster`;
     return { ...rejoinOrReject("member_removed", problem), removal: "removed" };
   };
   if (data.type === "damaged") {
@@ -68,7 +66,7 @@ export function decideRestart(self: ReturningMachine, seen: Observation | undefi
   // Without a survey, start anyway: the cluster may need this member's vote to regain its quorum.
   if (seen === undefined) return START;
   if (data.clusterId !== self.clusterId) {
-    const mismatch = `the data belongs to cluster ${formatId(data.clusterId)}, but the join URL to cluster ${formatId(self.clusterId)}`;
+    const mismatch = `the data belongs to cluster ${data.clusterId}, but the join URL to cluster ${self.clusterId}`;
     const next = decideJoin({ ...self, isSpare: false }, seen, false);
     if (next.type !== "full")
       return rejoinOrReject("other_cluster", mismatch, `${CHECK_SETTINGS}; ${REJOIN}`);
@@ -126,7 +124,7 @@ export function rejectIfUnused(
   };
 }
 
-export function rejectCopiedDisk(own: Member): RestartDecision {
+export function rejectCopiedDisk(own: ReportedMember): RestartDecision {
   return {
     type: "reject",
     code: "id_taken",
@@ -137,13 +135,16 @@ export function rejectCopiedDisk(own: Member): RestartDecision {
 
 /** Nobody can promote a learner that has moved, and it cannot update its own URLs, so it must join again. */
 export function isMovedLearner(
-  listed: Pick<Member, "peerUrls" | "isLearner"> | undefined,
-  self: Pick<Member, "peerUrls">,
+  listed: Pick<ReportedMember, "peerUrls" | "isLearner"> | undefined,
+  self: Pick<ReportedMember, "peerUrls">,
 ): boolean {
   return listed?.isLearner === true && hasMoved(listed, self);
 }
 
 /** Whether the peer URLs differ, in any order. */
-export function hasMoved(listed: Pick<Member, "peerUrls">, { peerUrls }: Pick<Member, "peerUrls">): boolean {
+export function hasMoved(
+  listed: Pick<ReportedMember, "peerUrls">,
+  { peerUrls }: Pick<ReportedMember, "peerUrls">,
+): boolean {
   return listed.peerUrls.toSorted().join() !== peerUrls.toSorted().join();
 }

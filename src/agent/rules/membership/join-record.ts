@@ -1,7 +1,6 @@
 /** The keys that joining machines keep in the cluster itself. Pure. */
 import { parseJsonObject } from "#lib/json-object.ts";
 import { REPAIR_CORRUPTION } from "#wire/health/check-space.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 /** Held with a lease during each member change. */
 export const JOIN_LOCK_KEY = "/_quorate/join/lock";
@@ -41,8 +40,8 @@ export function parseJoinRecord(text: string): JoinRecord | undefined {
 }
 
 /** Adds an ID to the value of LEFT_KEY. */
-export function withLeft(value: string, id: bigint): string {
-  return withWord(value, formatId(id));
+export function withLeft(value: string, id: string): string {
+  return withWord(value, id);
 }
 
 /** Adds a name to the value of LEFT_NAMES_KEY. */

@@ -1,7 +1,7 @@
 /** Determines from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 
-import type { Member } from "#etcd/members/member.ts";
 import { isMajority } from "#lib/quorum.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isServing } from "../machine-status.ts";
 import type { Survey } from "./survey.ts";
 import type { LearnerWatch } from "./watch-learner.ts";
@@ -29,7 +29,7 @@ export interface Observation extends TimedSurvey {
   /** The end of the first of these consecutive surveys. The cluster has had a quorum since then. */
   readonly quorumSinceMs: number;
   /** Has an entry for every member. */
-  readonly liveness: ReadonlyMap<bigint, Liveness>;
+  readonly liveness: ReadonlyMap<string, Liveness>;
   /** Recent evidence about the learner that the record names. */
   readonly learner?: LearnerWatch | undefined;
 }
@@ -51,13 +51,13 @@ export function toObservation(previous: Observation | undefined, survey: TimedSu
     previous !== undefined && survey.endMs - previous.startMs <= GAP_MAX_MS ? previous : undefined;
   const quorumSinceMs = recent?.quorumSinceMs ?? survey.endMs;
   const now = { ...survey, quorumSinceMs };
-  const assess = (member: Member): Liveness =>
+  const assess = (member: ReportedMember): Liveness =>
     assessFailure(member, recent, now) ?? assessSilence(member.id, recent, now);
   return { ...now, liveness: new Map(survey.members.map((member) => [member.id, assess(member)])) };
 }
 
 /** Whether the member's peer port responds, or at least accepts connections. */
-export function isReachable(id: bigint, { answering, listening }: Survey): boolean {
+export function isReachable(id: string, { answering, listening }: Survey): boolean {
   return answering.has(id) || listening.has(id);
 }
 
@@ -68,7 +68,7 @@ export function hasUnheardMember({ liveness }: Observation): boolean {
 
 /** Returns undefined unless the voter keeps exiting. Such a voter may talk to the leader each time before it does. */
 function assessFailure(
-  voter: Member,
+  voter: ReportedMember,
   before: Observation | undefined,
   now: Omit<Observation, "liveness">,
 ): Liveness | undefined {
@@ -85,7 +85,7 @@ function assessFailure(
   return { type: "failed", sinceMs: Math.max(now.endMs - failure.forMs, now.quorumSinceMs) };
 }
 
-function assessSilence(id: bigint, before: Observation | undefined, now: TimedSurvey): Liveness {
+function assessSilence(id: string, before: Observation | undefined, now: TimedSurvey): Liveness {
   const reason = now.answering.has(id)
     ? "answers this machine"
     : "accepts connections, so it is slow or paused";
@@ -118,7 +118,7 @@ function assessSilence(id: bigint, before: Observation | undefined, now: TimedSu
 }
 
 /** Returns how many bytes each other member has received from this one between the two surveys. */
-function listTrafficChanges(id: bigint, before: Survey | undefined, now: Survey): readonly number[] {
+function listTrafficChanges(id: string, before: Survey | undefined, now: Survey): readonly number[] {
   return [...now.traffic].flatMap(([observerId, { receivedBytes }]) => {
     const earlier = before?.traffic.get(observerId)?.receivedBytes;
     return earlier === undefined ? [] : [(receivedBytes.get(id) ?? 0) - (earlier.get(id) ?? 0)];
@@ -129,7 +129,7 @@ function listTrafficChanges(id: bigint, before: Survey | undefined, now: Survey)
  * Returns the leader's ID, if exactly one serving member claims to lead, and its metrics show traffic from a majority. A real
  * leader hears from a majority, so otherwise these are not the counters that we expect.
  */
-function findLeaderWithTraffic({ members, traffic }: Survey): bigint | undefined {
+function findLeaderWithTraffic({ members, traffic }: Survey): string | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const [leader, rival] = [...traffic].filter(([, { isLeader }]) => isLeader);
   if (leader === undefined || rival !== undefined) return undefined;

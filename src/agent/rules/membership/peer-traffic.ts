@@ -13,19 +13,19 @@ export interface PeerTraffic {
   /** Whether it claims to lead, and serves. A leader whose disk hangs never takes its claim back. */
   readonly isLeader: boolean;
   /** Counted since the member started. A peer that has sent nothing is absent. */
-  readonly receivedBytes: ReadonlyMap<bigint, number>;
-  readonly sendFailures: ReadonlyMap<bigint, number>;
+  readonly receivedBytes: ReadonlyMap<string, number>;
+  readonly sendFailures: ReadonlyMap<string, number>;
   /** A sum that stays 0 until one of the member's own calls to that peer has succeeded. */
-  readonly roundTripSeconds?: ReadonlyMap<bigint, number> | undefined;
+  readonly roundTripSeconds?: ReadonlyMap<string, number> | undefined;
 }
 
 /**
  * Parses a member's `/metrics`. Returns undefined unless they belong to the member `id`, because a load balancer may
  * serve another member's.
  */
-export function parseMemberMetrics(page: string, id: bigint): MemberStatus | undefined {
+export function parseMemberMetrics(page: string, id: string): MemberStatus | undefined {
   const metrics = `\n${page}`.match(WANTED_LINES)?.join("") ?? "";
-  if (!(id.toString(16) in readSeries(metrics, "etcd_server_id", "server_id"))) return undefined;
+  if (!(id in readSeries(metrics, "etcd_server_id", "server_id"))) return undefined;
   const otherRole = readGauge(metrics, "etcd_server_has_leader") === 1 ? "follower" : "no-leader";
   return {
     role: readGauge(metrics, "etcd_server_is_leader") === 1 ? "leader" : otherRole,
@@ -56,8 +56,8 @@ export function toPeerTraffic(status: MemberStatus | undefined): PeerTraffic | u
   };
 }
 
-function toCounters(series: Readonly<Record<string, number>>): ReadonlyMap<bigint, number> {
-  return new Map(Object.entries(series).map(([id, value]) => [BigInt(`0x${id}`), value]));
+function toCounters(series: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
+  return new Map(Object.entries(series));
 }
 
 function readGauge(metrics: string, name: string): number | undefined {

@@ -1,5 +1,5 @@
 /** One observation of a running cluster, and the operations that a joining machine performs on it. Pure. */
-import type { Member } from "#etcd/members/member.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import type { ClusterVersions } from "./check-version.ts";
 import type { JoinRecord } from "./join-record.ts";
@@ -11,16 +11,16 @@ export interface Survey {
   /** Raft's term. If it has changed since the last survey, the quorum may have been lost in between. */
   readonly term?: number | undefined;
   /** From a linearizable read, which also proves a quorum. */
-  readonly members: readonly Member[];
+  readonly members: readonly ReportedMember[];
   readonly record: JoinRecord | undefined;
   /** The members that responded to this machine. */
-  readonly answering: ReadonlySet<bigint>;
+  readonly answering: ReadonlySet<string>;
   /** The members that only accepted a connection, as a paused process does. */
-  readonly listening: ReadonlySet<bigint>;
+  readonly listening: ReadonlySet<string>;
   /** The traffic counters, by the ID of the member that reported them. */
-  readonly traffic: ReadonlyMap<bigint, PeerTraffic>;
+  readonly traffic: ReadonlyMap<string, PeerTraffic>;
   /** The answers of the members' agents, by member ID. */
-  readonly agents?: ReadonlyMap<bigint, Pick<MachineStatus, "member" | "failure">> | undefined;
+  readonly agents?: ReadonlyMap<string, Pick<MachineStatus, "member" | "failure">> | undefined;
   /** False if a member is older than etcd 3.4. */
   readonly hasLearners: boolean;
   readonly versions?: ClusterVersions;
@@ -35,10 +35,10 @@ export interface RunningCluster {
   tryLock(): Promise<JoinLock | undefined>;
   /** @throws EnvironmentError `unhealthy` if etcd's strict reconfiguration check rejects the member. */
   add(peerUrls: readonly string[], isLearner: boolean, timeoutMs: number): Promise<Admission>;
-  remove(id: bigint, timeoutMs: number): Promise<void>;
-  promote(id: bigint, timeoutMs: number): Promise<void>;
+  remove(id: string, timeoutMs: number): Promise<void>;
+  promote(id: string, timeoutMs: number): Promise<void>;
   /** Whether the learner's key hash was compared with at least one voter's, and matched none of them. */
-  hasDifferentKeys(learner: Member, voters: readonly Member[]): Promise<boolean>;
+  hasDifferentKeys(learner: ReportedMember, voters: readonly ReportedMember[]): Promise<boolean>;
 }
 
 export interface JoinLock {
@@ -48,7 +48,7 @@ export interface JoinLock {
 }
 
 export interface Admission {
-  readonly memberId: bigint;
+  readonly memberId: string;
   /** Includes the new member. */
-  readonly members: readonly Member[];
+  readonly members: readonly ReportedMember[];
 }

@@ -24,7 +24,7 @@ export interface LearnerEvidence {
 }
 
 export interface LearnerWatch {
-  readonly id: bigint;
+  readonly id: string;
   /** When the last evidence was complete, by this machine's monotonic clock. */
   readonly atMs: number;
   /** Why the learner must not be promoted. Undefined if the voters reach it. */
@@ -54,7 +54,7 @@ const BACKOFF = { minMs: 15_000, maxMs: 600_000 };
 /** Updates the watch with new evidence. @param previous Undefined at first, and after a survey that failed. */
 export function watchLearner(
   previous: LearnerWatch | undefined,
-  id: bigint,
+  id: string,
   { calls, position }: LearnerEvidence,
   atMs: number,
 ): LearnerWatch {

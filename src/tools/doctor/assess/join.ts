@@ -1,7 +1,9 @@
 /** Reports how far a machine has come in replacing a member or filling a vacancy. */
+
 import { formatMemberLabel, sharesUrl } from "#agent/rules/membership/decide-join.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import type { Member } from "#wire/proto/gen/rpc.ts";
+import { withHexId } from "#wire/proto/member-id.ts";
 import type { HealthFacts } from "../collect/health.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 
@@ -56,7 +58,7 @@ function getStep({ step }: JoinRecord, member: Member | undefined): keyof typeof
 function describeUnknownLearner(member: Member): Finding {
   return unchecked(
     "join_unknown",
-    `${formatMemberLabel(member)} is a learner; if \`quorate join\` added it, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
+    `${formatMemberLabel(withHexId(member))} is a learner; if \`quorate join\` added it, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
     `run \`etcdctl --user root get ${JOIN_RECORD_KEY}\`, which doctor could not read; if the key is missing, promote the learner yourself`,
   );
 }

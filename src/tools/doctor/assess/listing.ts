@@ -3,7 +3,7 @@
 import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/membership/decide-join.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";
 
 export interface TokenListing {
@@ -81,7 +81,7 @@ function* listDifferences(
       yield `${label} is now a ${member.isLearner ? "learner" : "voting member"}`;
   }
   for (const member of added)
-    yield `${member.isLearner ? "learner " : ""}${formatMemberLabel(member)} was added`;
+    yield `${member.isLearner ? "learner " : ""}${formatMemberLabel(withHexId(member))} was added`;
 }
 
 /** Formats URLs for comparison. Unix sockets are left out, because reports do not list them. */
@@ -92,7 +92,7 @@ const formatTcpUrls = (urls: readonly string[]): string =>
     .join(",");
 
 function* assessVoters(members: readonly Member[], size: number): Generator<Finding> {
-  const voters = listVoters({ members }).length;
+  const voters = listVoters({ members: members.map(withHexId) }).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
   const resize = `run \`quorate token resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
@@ -101,7 +101,7 @@ function* assessVoters(members: readonly Member[], size: number): Generator<Find
   for (const learner of learners)
     yield warning(
       "token_learner",
-      `${formatMemberLabel(learner)} is a learner, and no other machine joins while it runs`,
+      `${formatMemberLabel(withHexId(learner))} is a learner, and no other machine joins while it runs`,
       `if \`quorate join\` added it, wait for its promotion; if you added it, run \`etcdctl member promote ${formatId(learner.id)}\` or remove it`,
     );
 }

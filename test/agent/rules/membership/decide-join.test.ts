@@ -9,7 +9,7 @@ import {
   toObservation,
 } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const AFTER_MS = 2000;
 const ALIVE: Liveness = { type: "alive", reason: "answers" };
@@ -17,7 +17,7 @@ const UNKNOWN: Liveness = { type: "unknown", reason: "is unknown" };
 const silent = (ms: number): Liveness => ({ type: "silent", sinceMs: -ms });
 const DEAD = silent(AFTER_MS);
 const REACHED = {
-  id: 0n,
+  id: "0",
   atMs: 0,
   unreached: undefined,
   willRestart: false,
@@ -26,8 +26,8 @@ const REACHED = {
   snapshotBytes: 0,
 };
 
-const member = (at: number, isLearner = false): Member => ({
-  id: BigInt(at),
+const member = (at: number, isLearner = false): ReportedMember => ({
+  id: String(at),
   name: `m${at}`,
   peerUrls: [`url${at}`],
   clientUrls: [],
@@ -52,8 +52,8 @@ function observation(states: readonly Liveness[], learner = -1): Observation {
     startMs: 0,
     endMs: 0,
     quorumSinceMs: 0,
-    liveness: new Map(states.map((state, at) => [BigInt(at), state])),
-    learner: { ...REACHED, id: BigInt(learner) },
+    liveness: new Map(states.map((state, at) => [String(at), state])),
+    learner: { ...REACHED, id: String(learner) },
   };
 }
 
@@ -116,8 +116,8 @@ test("an operator's learner is not promoted", () => {
 });
 
 test("of members that died before the observation, the one with most failed sends is removed", () => {
-  const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([[1n, 70]]) };
-  const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([[2n, leader]]) };
+  const leader = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map([["1", 70]]) };
+  const seen = { ...observation([DEAD, DEAD, ALIVE, ALIVE, ALIVE]), traffic: new Map([["2", leader]]) };
   expect(describeDecision(newcomer(), seen)).toBe("remove m1");
 });
 
@@ -158,7 +158,7 @@ test("a voter is removed only after the full silence, and while no learner is jo
 const DOUBTS = ["advances", "leaderHears", "followerHears", "noMetrics", "noCounters", "gap"] as const;
 
 /**
- * Surveys a cluster once a second. Member 1 leads and member 0 is silent. Each entry of `doubts` adds a reason to doubt
+ * Surveys a cluster once a second. ReportedMember 1 leads and member 0 is silent. Each entry of `doubts` adds a reason to doubt
  * that silence in its second.
  */
 function runSurveys(
@@ -174,19 +174,19 @@ function runSurveys(
         doubt === "noCounters"
           ? []
           : [
-              [0n, bytes],
-              [isLeader ? 2n : 1n, at + 1],
+              ["0", bytes],
+              [isLeader ? "2" : "1", at + 1],
             ],
       ),
       sendFailures: new Map(),
     });
-    const traffic = new Map([[2n, makeTraffic(false, count("followerHears"))]]);
-    if (doubt !== "noMetrics") traffic.set(1n, makeTraffic(true, count("leaderHears")));
+    const traffic = new Map([["2", makeTraffic(false, count("followerHears"))]]);
+    if (doubt !== "noMetrics") traffic.set("1", makeTraffic(true, count("leaderHears")));
     const startMs = clockMs + at * 1000 + count("gap") * 60_000;
     return {
       ...observation([UNKNOWN, ALIVE, ALIVE]),
       agents: new Map(
-        doubt === "advances" ? [[0n, { member: { role: "starting", isAdvancing: true } }]] : [],
+        doubt === "advances" ? [["0", { member: { role: "starting", isAdvancing: true } }]] : [],
       ),
       traffic,
       startMs,
@@ -218,7 +218,7 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
 });
 
 test("a voter that hangs is replaced although its port answers, and before a vacancy is filled", () => {
-  const seen = { ...observation([DEAD, ALIVE, ALIVE, ALIVE]), answering: new Set([0n, 1n, 2n, 3n]) };
+  const seen = { ...observation([DEAD, ALIVE, ALIVE, ALIVE]), answering: new Set(["0", "1", "2", "3"]) };
   expect(describeDecision(newcomer({ size: 5 }), seen)).toBe("remove m0");
   expect(decideJoin(newcomer(), seen, false).reason).toContain("m0 (0) is stuck");
   expect(describeDecision(newcomer({ peerUrls: ["url0"] }), seen)).toBe("full");
@@ -243,16 +243,16 @@ test.for([
 });
 
 test.for([
-  [[1n], "unknown"],
-  [[1n, 2n], "silent"],
+  [["1"], "unknown"],
+  [["1", "2"], "silent"],
 ] as const)("when the leader of four voters has heard from %o, the fourth is %s", ([heard, expected]) => {
   const leader = {
     isLeader: true,
     receivedBytes: new Map(heard.map((id) => [id, 1])),
     sendFailures: new Map(),
   };
-  const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([[0n, leader]]) };
-  expect(toObservation(toObservation(undefined, survey), survey).liveness.get(3n)?.type).toBe(expected);
+  const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([["0", leader]]) };
+  expect(toObservation(toObservation(undefined, survey), survey).liveness.get("3")?.type).toBe(expected);
 });
 
 test("an error that is no alarm blocks nothing", () => {

@@ -7,7 +7,7 @@ import { withLeft } from "#agent/rules/membership/join-record.ts";
 function parseRoster(text: string): Roster {
   const words = text.split(" ");
   const members = words.map((word, at) => ({
-    id: BigInt(at + 1),
+    id: String(at + 1),
     name: word.replace(/\W/, ""),
     peerUrls: [word],
     clientUrls: [],
@@ -17,7 +17,7 @@ function parseRoster(text: string): Roster {
   return {
     members,
     record: { step: "promote", name: "", peerUrls, voters: 0 },
-    leaderId: BigInt(words.findIndex((word) => word.endsWith("*")) + 1),
+    leaderId: String(words.findIndex((word) => word.endsWith("*")) + 1),
     healthy: new Set(members.filter((_, at) => !/[-!]/.test(words[at] ?? "")).map(({ id }) => id)),
   };
 }
@@ -43,12 +43,12 @@ test.for([
   ],
   ["a b* c d- e-", "reject without a (1), only 2 of 4"],
 ] as const)("when the first of the members %s leaves, the step is: %s", ([members, step]) => {
-  expect(decide({ id: 1n }, members)).toContain(step);
+  expect(decide({ id: "1" }, members)).toContain(step);
 });
 
 test("an urgent removal waits for neither a learner nor a new leader, but keeps the quorum", () => {
-  expect(decide({ id: 1n }, "a* b c+", true)).toBe("remove a");
-  expect(decide({ id: 1n }, "a* b c-", true)).toMatch(/^reject/);
+  expect(decide({ id: "1" }, "a* b c+", true)).toBe("remove a");
+  expect(decide({ id: "1" }, "a* b c-", true)).toMatch(/^reject/);
 });
 
 test.for([
@@ -59,13 +59,13 @@ test.for([
 ] as const)(
   "an urgent removal from %s keeps the quorum even if a delayed promotion arrives: %s",
   ([members, step]) => {
-    expect(decide({ id: 1n }, members, true)).toBe(step);
+    expect(decide({ id: "1" }, members, true)).toBe(step);
   },
 );
 
 test("a member still leaves after the learner that was in its way, and only the member is recorded as having left", async () => {
   let roster = parseRoster("a b* c!");
-  const marked: bigint[] = [];
+  const marked: string[] = [];
   const cluster: ShrinkingCluster = {
     readRoster: () => Promise.resolve(roster),
     tryLock: () => Promise.resolve({ write: () => Promise.resolve(), release: () => Promise.resolve() }),
@@ -83,7 +83,7 @@ test("a member still leaves after the learner that was in its way, and only the 
     readSize: undefined,
   });
   expect(roster.members.map(({ name }) => name)).toEqual(["b"]);
-  expect(marked).toEqual([1n]);
+  expect(marked).toEqual(["1"]);
 });
 
 test.for([
@@ -99,8 +99,8 @@ test.for([
 
 test("an alarm delays a removal, but not the repetition of a finished one", () => {
   const seen = { ...parseRoster("a b* c"), alarm: "NOSPACE" };
-  expect(decideLeave({ id: 1n }, seen, true)).toEqual({ type: "wait", reason: "NOSPACE" });
-  expect(decideLeave({ id: 9n }, seen, true)).toEqual({ type: "done" });
+  expect(decideLeave({ id: "1" }, seen, true)).toEqual({ type: "wait", reason: "NOSPACE" });
+  expect(decideLeave({ id: "9" }, seen, true)).toEqual({ type: "done" });
 });
 
 test("a name that two members have removes neither", async () => {
@@ -113,23 +113,23 @@ test("a name that two members have removes neither", async () => {
 });
 
 test("the cluster remembers the last 64 members that have left, each once", () => {
-  const ids = Array.from({ length: 70 }, (_, at) => BigInt(at + 1));
-  const value = [...ids, 70n].reduce(withLeft, "");
-  expect(value.split(" ")).toEqual(ids.slice(6).map((id) => id.toString(16)));
+  const ids = Array.from({ length: 70 }, (_, at) => (at + 1).toString(16));
+  const value = [...ids, "46"].reduce(withLeft, "");
+  expect(value.split(" ")).toEqual(ids.slice(6));
 });
 
 test("the leadership goes to the first healthy member by name", () => {
-  expect(decide({ id: 1n }, "a* d c b-")).toBe("elect c");
+  expect(decide({ id: "1" }, "a* d c b-")).toBe("elect c");
 });
 
 test("a learner without a join record does not delay a removal", () => {
-  expect(decideLeave({ id: 1n }, { ...parseRoster("a b* c+"), record: undefined }, false).type).toBe(
+  expect(decideLeave({ id: "1" }, { ...parseRoster("a b* c+"), record: undefined }, false).type).toBe(
     "remove",
   );
 });
 
 test("an urgent removal ignores a learner that has never started, because nobody promotes it", () => {
-  expect(decide({ id: 1n }, "a b* !", true)).toBe("remove a");
+  expect(decide({ id: "1" }, "a b* !", true)).toBe("remove a");
 });
 
 test.for([
@@ -145,13 +145,13 @@ test.for([
 ] as const)(
   "even an urgent removal from %s keeps the copies for size %s: %s",
   ([members, wantedSize, step]) => {
-    expect(decide({ id: 1n, wantedSize }, members, true)).toContain(step);
+    expect(decide({ id: "1", wantedSize }, members, true)).toContain(step);
   },
 );
 
 test("a cluster that was grown by hand keeps the size in its record", () => {
   const record = { step: "done", name: "", peerUrls: [], voters: 5 } as const;
-  expect(decideLeave({ id: 1n, wantedSize: 3 }, { ...parseRoster("a b* c d"), record }, false).type).toBe(
+  expect(decideLeave({ id: "1", wantedSize: 3 }, { ...parseRoster("a b* c d"), record }, false).type).toBe(
     "hold",
   );
 });
@@ -161,7 +161,7 @@ test.for([
   ["a b* c-", false],
   ["a*", false],
 ] as const)("a removal from %s advises --force only if that would work", ([members, works]) => {
-  const decision = decideLeave({ id: 1n, wantedSize: 3 }, parseRoster(members), false);
+  const decision = decideLeave({ id: "1", wantedSize: 3 }, parseRoster(members), false);
   expect("advice" in decision && decision.advice.includes("--force")).toBe(works);
-  expect(decide({ id: 1n }, members).startsWith("reject")).toBe(!works);
+  expect(decide({ id: "1" }, members).startsWith("reject")).toBe(!works);
 });

@@ -9,24 +9,24 @@ import {
   rejectIfUnused,
 } from "#agent/rules/membership/decide-restart.ts";
 import { toObservation } from "#agent/rules/membership/liveness.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 
-const member = (id: number, url = `http://m${id}:2380`): Member => ({
-  id: BigInt(id),
+const member = (id: number, url = `http://m${id}:2380`): ReportedMember => ({
+  id: String(id),
   name: `m${id}`,
   peerUrls: [url],
   clientUrls: [],
   isLearner: false,
 });
 const MEMBERS = [member(1), member(2), member(3)];
-const OWN = { type: "member", clusterId: 7n, nodeId: 3n } as const;
+const OWN = { type: "member", clusterId: "7", nodeId: "3" } as const;
 const DAMAGED = { type: "damaged", reason: "the log is damaged" } as const;
 
-function seen(members: readonly Member[], answering: readonly bigint[] = [1n, 2n]) {
+function seen(members: readonly ReportedMember[], answering: readonly string[] = ["1", "2"]) {
   const survey = {
     members,
     record: undefined,
-    listening: new Set<bigint>(),
+    listening: new Set<string>(),
     traffic: new Map(),
     hasLearners: true,
   };
@@ -44,7 +44,13 @@ test.for<
 >([
   ["a listed member", {}, seen(MEMBERS), "start", "start"],
   ["a member at a new address", { peerUrls: ["new"] }, seen(MEMBERS), "start", "start"],
-  ["a copy of a running member", { peerUrls: ["new"] }, seen(MEMBERS, [1n, 2n, 3n]), "id_taken", "id_taken"],
+  [
+    "a copy of a running member",
+    { peerUrls: ["new"] },
+    seen(MEMBERS, ["1", "2", "3"]),
+    "id_taken",
+    "id_taken",
+  ],
   [
     "a learner at a new address",
     { peerUrls: ["new"] },
@@ -63,17 +69,17 @@ test.for<
   ["a member whose cluster has no quorum", {}, undefined, "start", "start"],
   ["damaged data", { data: DAMAGED }, seen(MEMBERS), "data_damaged", "rejoin"],
   ["damaged data without a quorum", { data: DAMAGED }, undefined, "wait", "wait"],
-  ["foreign data", { clusterId: 8n }, seen(MEMBERS), "other_cluster", "rejoin"],
+  ["foreign data", { clusterId: "8" }, seen(MEMBERS), "other_cluster", "rejoin"],
   [
     "foreign data beside a full cluster",
-    { clusterId: 8n },
-    seen(MEMBERS, [1n, 2n, 3n]),
+    { clusterId: "8" },
+    seen(MEMBERS, ["1", "2", "3"]),
     "other_cluster",
     "other_cluster",
   ],
-  ["restored data whose former cluster is gone", { clusterId: 8n }, undefined, "start", "start"],
+  ["restored data whose former cluster is gone", { clusterId: "8" }, undefined, "start", "start"],
 ])("the start of %s is decided by the evidence and --rejoin", ([, changes, observation, ...expected]) => {
-  const self = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: 7n, ...changes };
+  const self = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: "7", ...changes };
   const decisions = [false, true].map((rejoin) => decideRestart({ ...self, rejoin }, observation));
   expect(decisions.map((each) => (each.type === "reject" ? each.code : each.type))).toEqual(expected);
   const isAdvised = JSON.stringify(decisions[0]).includes("set --rejoin");
@@ -82,18 +88,18 @@ test.for<
 
 test.for([
   ["only answers at the old address, which may be another member's now", [], "start"],
-  ["serves its own metrics, although no other member's counters show it", [3n], "reject"],
+  ["serves its own metrics, although no other member's counters show it", ["3"], "reject"],
 ] as const)(
   "a moved disk that a lagging peer does not list, and whose member %s",
   async ([, serving, expected]) => {
     const traffic = { isLeader: true, receivedBytes: new Map(), sendFailures: new Map() };
-    const survey = { ...seen(MEMBERS, [1n, 3n]), traffic: new Map(serving.map((id) => [id, traffic])) };
+    const survey = { ...seen(MEMBERS, ["1", "3"]), traffic: new Map(serving.map((id) => [id, traffic])) };
     const self = {
       ...member(3, "new"),
       size: 3,
       replaceAfterMs: 1000,
       data: OWN,
-      clusterId: 7n,
+      clusterId: "7",
       rejoin: false,
     };
     const restart = new Restart(self, {
@@ -111,7 +117,7 @@ test.for([
 );
 
 test("data that a signed token did not found is rejected only while other machines could found a cluster", () => {
-  const state = (...registrations: Member[]) =>
+  const state = (...registrations: ReportedMember[]) =>
     ({ descriptor: { foundUntil: 100 }, registrations }) as unknown as FoundingTokenState;
   expect(rejectIfUnused(member(3), state(member(1)), 100)).toHaveProperty(
     "advice",
@@ -164,7 +170,7 @@ test("a member may add a URL, but no plain one unless it has one already", () =>
   expect(decideMove(member(3), [mixed]).type).toBe("update");
 });
 
-const RETURNING = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: 7n, rejoin: false };
+const RETURNING = { ...member(3), size: 3, replaceAfterMs: 1000, data: OWN, clusterId: "7", rejoin: false };
 
 test("a restart tells a member that has left from one that was removed", () => {
   const without = seen(MEMBERS.slice(0, 2));
@@ -178,8 +184,8 @@ test("a learner restarts at its own address", () => {
 });
 
 test("a spare keeps its foreign data while the cluster is full, and waits only with --rejoin", () => {
-  const spare = { ...RETURNING, clusterId: 8n, isSpare: true };
-  const full = seen(MEMBERS, [1n, 2n, 3n]);
+  const spare = { ...RETURNING, clusterId: "8", isSpare: true };
+  const full = seen(MEMBERS, ["1", "2", "3"]);
   expect(decideRestart({ ...spare, rejoin: true }, full)).toEqual({
     type: "wait",
     reason:

@@ -3,10 +3,10 @@ import { buildExistingCluster } from "#agent/rules/membership/decide-join.ts";
 
 it("a running cluster's members are named by ID, except for the one that joins", () => {
   const members = [
-    { id: 0xa1n, peerUrls: ["http://a:2380"] },
-    { id: 0xb2n, peerUrls: ["http://b:2380"] },
+    { id: "a1", peerUrls: ["http://a:2380"] },
+    { id: "b2", peerUrls: ["http://b:2380"] },
   ];
-  expect(buildExistingCluster(members, "t", { id: 0xb2n, name: "infra2" })).toMatchObject({
+  expect(buildExistingCluster(members, "t", { id: "b2", name: "infra2" })).toMatchObject({
     text: "a1=http://a:2380,infra2=http://b:2380",
     token: "t",
   });

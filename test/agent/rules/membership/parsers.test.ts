@@ -11,25 +11,23 @@ etcd_server_id{server_id="a"} 1
 etcd_server_is_leader 1
 `;
 
-const parsePeerTraffic = (metrics: string, id: bigint) => toPeerTraffic(parseMemberMetrics(metrics, id));
+const parsePeerTraffic = (metrics: string, id: string) => toPeerTraffic(parseMemberMetrics(metrics, id));
 
 test("peer traffic is parsed only from metrics that carry the expected member id", () => {
-  expect(parsePeerTraffic(METRICS, 0xan)).toEqual({
+  expect(parsePeerTraffic(METRICS, "a")).toEqual({
     isLeader: true,
-    receivedBytes: new Map([[0xbn, 1_234_567]]),
-    sendFailures: new Map([[0xcn, 7]]),
-    roundTripSeconds: new Map([[0xbn, 0.002]]),
+    receivedBytes: new Map([["b", 1_234_567]]),
+    sendFailures: new Map([["c", 7]]),
+    roundTripSeconds: new Map([["b", 0.002]]),
   });
-  expect(parsePeerTraffic(METRICS, 0xbn)).toBeUndefined();
-  expect(parsePeerTraffic("404 page not found", 0xan)).toBeUndefined();
+  expect(parsePeerTraffic(METRICS, "b")).toBeUndefined();
+  expect(parsePeerTraffic("404 page not found", "a")).toBeUndefined();
 });
 
 test("parsing corrupted metrics never throws", () => {
   fc.assert(
     fc.property(fc.nat(METRICS.length), fc.string(), (at, noise) => {
-      expect(() =>
-        parsePeerTraffic(METRICS.slice(0, at) + noise + METRICS.slice(at + 1), 0xan),
-      ).not.toThrow();
+      expect(() => parsePeerTraffic(METRICS.slice(0, at) + noise + METRICS.slice(at + 1), "a")).not.toThrow();
     }),
   );
 });
@@ -53,7 +51,7 @@ test.for([
 });
 
 test("only the last 64 valid IDs are read from the list of members that have left", () => {
-  expect(withLeft("", 0xan)).toBe("a");
+  expect(withLeft("", "a")).toBe("a");
   expect(parseLeft(`a 0 0b xa ax  ${"f".repeat(16)} ${"f".repeat(17)}`)).toEqual(["a", "f".repeat(16)]);
   const ids = Array.from({ length: 65 }, (_, at) => String(at + 1));
   expect(parseLeft(ids.join(" "))).toEqual(ids.slice(1));
@@ -73,7 +71,7 @@ etcd_server_is_leader 0
 etcd_server_version{server_version="3.6.0-rc.1"} 1
 etcd_server_proposals_applied_total 9
 `;
-  expect(parseMemberMetrics(page, 0xan)).toEqual({
+  expect(parseMemberMetrics(page, "a")).toEqual({
     role: "follower",
     version: "3.6.0-rc.1",
     dbBytes: 20_480,
@@ -85,7 +83,7 @@ etcd_server_proposals_applied_total 9
     appliedIndex: 9,
     traffic: { receivedBytes: {}, sendFailures: {}, roundTripSeconds: {} },
   });
-  expect(parsePeerTraffic(page, 0xan)?.isLeader).toBe(false);
-  expect(parseMemberMetrics(page.replace("has_leader 1", "has_leader 0"), 0xan)?.role).toBe("no-leader");
-  expect(parseMemberMetrics(page.replace("20480", "1e99"), 0xan)?.dbBytes).toBeUndefined();
+  expect(parsePeerTraffic(page, "a")?.isLeader).toBe(false);
+  expect(parseMemberMetrics(page.replace("has_leader 1", "has_leader 0"), "a")?.role).toBe("no-leader");
+  expect(parseMemberMetrics(page.replace("20480", "1e99"), "a")?.dbBytes).toBeUndefined();
 });

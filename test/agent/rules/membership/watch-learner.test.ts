@@ -15,7 +15,7 @@ function countStalledSeconds(timeline: string): number {
     const position = word.includes("?") ? undefined : { snapshotBytes: Number.parseInt(word, 10) };
     watch = watchLearner(
       watch,
-      1n,
+      "1",
       { calls: [word.includes("!") ? FAILS : REACHES], position },
       second * 1000,
     );
@@ -36,15 +36,15 @@ test.for([
 
 test("another learner, or a long pause of the observer, starts the watch again", () => {
   const evidence = { calls: [], position: undefined };
-  const first = watchLearner(undefined, 1n, evidence, 0);
-  expect(watchLearner(first, 1n, evidence, 30_000).stalledMs).toBe(30_000);
-  expect(watchLearner(first, 1n, evidence, 30_001).stalledMs).toBe(0);
-  expect(watchLearner(first, 2n, evidence, 1000).stalledMs).toBe(0);
+  const first = watchLearner(undefined, "1", evidence, 0);
+  expect(watchLearner(first, "1", evidence, 30_000).stalledMs).toBe(30_000);
+  expect(watchLearner(first, "1", evidence, 30_001).stalledMs).toBe(0);
+  expect(watchLearner(first, "2", evidence, 1000).stalledMs).toBe(0);
 });
 
 test("a learner counts as reached if most of the voters that answer say so", () => {
   const results = [[], [REACHES], [REACHES, FAILS], [REACHES, REACHES, FAILS]].map(
-    (calls) => watchLearner(undefined, 1n, { calls, position: undefined }, 0).unreached === undefined,
+    (calls) => watchLearner(undefined, "1", { calls, position: undefined }, 0).unreached === undefined,
   );
   expect(results).toEqual([false, true, false, true]);
 });

@@ -8,10 +8,9 @@ import type { Roster } from "#agent/rules/membership/decide-leave.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/membership/survey.ts";
-import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { checkAdmission } from "../checkers/left-stays-out.ts";
 import {
   checkAddition,
@@ -23,7 +22,7 @@ import {
 import { checkToleranceAfterPromotion, checkToleranceAfterRemoval } from "../checkers/tolerance-is-kept.ts";
 import type { Process } from "../process.ts";
 import type { EtcdMember } from "./etcd-member.ts";
-import { changeMember, type Entry, listVoters, parseId, toMember } from "./log.ts";
+import { changeMember, type Entry, listVoters } from "./log.ts";
 
 const LOCK_TTL_MS = LOCK_TTL_SECONDS * 1000;
 
@@ -47,16 +46,16 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     return this.#call(async (leader) => {
       this.#surveyTruth = recordSurveyTruth(this.#process, leader);
       const { last, cluster } = leader.data;
-      const members = last.members.map(toMember);
-      const answering = new Set<bigint>();
-      const listening = new Set<bigint>();
-      const traffic = new Map<bigint, PeerTraffic>();
+      const members = last.members;
+      const answering = new Set<string>();
+      const listening = new Set<string>();
+      const traffic = new Map<string, PeerTraffic>();
       for (const { id, peerUrls } of members) {
         const found = world.network.findListener(place, peerUrls[0]);
         if (found?.isActive === false) listening.add(id);
         if (!found?.isActive || found.data.cluster !== cluster) continue;
         answering.add(id);
-        const counted = parseId(found.id) === id ? toPeerTraffic(found.status) : undefined;
+        const counted = found.id === id ? toPeerTraffic(found.status) : undefined;
         if (counted !== undefined && (!counted.isLeader || found === leader)) traffic.set(id, counted);
       }
       const voters = this.#surveyTruth.running
@@ -90,11 +89,11 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         (each) => (each.serves || isLearner(each)) && world.network.hasRoute(place, each.host, "member"),
       );
       return {
-        members: members.map(toMember),
+        members,
         record,
         alarm: describeAlarm(leader),
-        leaderId: parseId(leader.id),
-        healthy: new Set(healthy.map(({ id }) => parseId(id))),
+        leaderId: leader.id,
+        healthy: new Set(healthy.map(({ id }) => id)),
         receivedBytes: toPeerTraffic(leader.status)?.receivedBytes,
       };
     });
@@ -155,11 +154,11 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
       return { members };
     });
     host.admittedTo = this.#seen.cluster;
-    return { memberId: parseId(added.id), members: members.map(toMember) };
+    return { memberId: added.id, members };
   }
 
-  remove(memberId: bigint): Promise<void> {
-    const id = formatId(memberId);
+  remove(memberId: string): Promise<void> {
+    const id = memberId;
     this.checkRemoval(this.#seen, id);
     if (this.checkRemoval === checkReplacement) checkToleranceAfterRemoval(this.#seen, id);
     return this.#propose((last) => {
@@ -169,29 +168,27 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     });
   }
 
-  promote(id: bigint): Promise<void> {
-    checkPromotion(this.#seen, formatId(id));
-    checkToleranceAfterPromotion(this.#seen, formatId(id));
+  promote(id: string): Promise<void> {
+    checkPromotion(this.#seen, id);
+    checkToleranceAfterPromotion(this.#seen, id);
     return this.#propose((last) => {
-      const learner = this.#seen.running.find((each) => each.id === formatId(id));
+      const learner = this.#seen.running.find((each) => each.id === id);
       if ((learner?.data.last.index ?? 0) < 0.9 * last.index) fail("the learner is not in sync");
-      return changeMember(last, formatId(id), { isLearner: false });
+      return changeMember(last, id, { isLearner: false });
     });
   }
 
-  hasDifferentKeys({ id }: Member): Promise<boolean> {
-    return this.#call(() =>
-      this.#seen.running.some((each) => each.id === formatId(id) && each.hasForeignKeys),
-    );
+  hasDifferentKeys({ id }: ReportedMember): Promise<boolean> {
+    return this.#call(() => this.#seen.running.some((each) => each.id === id && each.hasForeignKeys));
   }
 
-  hasLeft(id: bigint): Promise<boolean> {
-    return this.#call(({ data }) => data.last.leftIds.includes(formatId(id)));
+  hasLeft(id: string): Promise<boolean> {
+    return this.#call(({ data }) => data.last.leftIds.includes(id));
   }
 
-  markLeft({ id, name }: Member): Promise<void> {
+  markLeft({ id, name }: ReportedMember): Promise<void> {
     return this.#propose(({ leftIds, leftNames }) => ({
-      leftIds: [...leftIds, formatId(id)],
+      leftIds: [...leftIds, id],
       leftNames: [...leftNames, name],
     }));
   }
@@ -200,9 +197,9 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     return this.#call(({ data: { last } }) => [...last.leftIds, ...last.leftNames].includes(name));
   }
 
-  moveLeader(id: bigint): Promise<void> {
+  moveLeader(id: string): Promise<void> {
     return this.#call(() =>
-      this.#seen.running.find((each) => each.id === formatId(id) && each.isActive)?.campaign(true),
+      this.#seen.running.find((each) => each.id === id && each.isActive)?.campaign(true),
     );
   }
 
@@ -213,12 +210,12 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
   /** Takes no simulated time. To save real time, it leaves out the members that serve, whose agents have nothing to add. */
   async #askAgents({ members }: Entry): Promise<Survey["agents"]> {
     const { world, place } = this.#process;
-    const agents = new Map<bigint, MachineStatus>();
+    const agents = new Map<string, MachineStatus>();
     for (const { id, peerUrls } of members) {
       const host = world.hosts.find(({ url }) => url === peerUrls[0]);
       if (host?.agent?.process.isPaused !== false || host.member?.serves) continue;
       if (host.volume.data?.memberId === id && world.network.hasRoute(place, host, "agent"))
-        agents.set(parseId(id), await host.agent.api.status());
+        agents.set(id, await host.agent.api.status());
     }
     return agents;
   }
@@ -251,7 +248,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
 
   #findLeader(listed: readonly string[]): EtcdMember | undefined {
     const { world, place } = this.#process;
-    const clusterId = formatId(this.#location.id);
+    const clusterId = this.#location.id;
     const reach = (url: string | undefined): EtcdMember | undefined => {
       const member = world.network.findMember(place, url);
       return member?.data.cluster.id === clusterId ? member : undefined;

@@ -1,11 +1,12 @@
 /** The real state of one cluster, which no simulated machine can see, and the model of a member's data directory. */
+
 import type { FoundedCluster } from "#etcd/members/founding.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
 import type { Recovery } from "../recovery.ts";
-import { type Entry, NO_ENTRY, toReported } from "./log.ts";
+import { type Entry, NO_ENTRY } from "./log.ts";
 
 export class Cluster {
   readonly id: string;
@@ -48,7 +49,7 @@ export class Cluster {
       revision,
       compactedBytes: source.writtenBytes,
       compactRevision: revision,
-      members: members.map(toReported),
+      members: members.map(withHexId),
       removedIds: [],
       record: undefined,
     };

@@ -2,11 +2,10 @@
 import type { MoveIo } from "#agent/membership/update-peer-urls.ts";
 import { isParked } from "#agent/rules/membership/decide-move.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
 import type { EtcdMember } from "./etcd-member.ts";
-import { changeMember, toMember } from "./log.ts";
+import { changeMember } from "./log.ts";
 
 export function createMoveIo(host: Host, process: Process, signal: AbortSignal): MoveIo {
   const { world, member } = host;
@@ -21,14 +20,14 @@ export function createMoveIo(host: Host, process: Process, signal: AbortSignal):
   return {
     withMemberList: ({ peerUrls }, work) =>
       work({
-        read: async () => (await findLeader(peerUrls)).data.last.members.map(toMember),
+        read: async () => (await findLeader(peerUrls)).data.last.members,
         async update({ id, peerUrls: to }) {
           const leader = await findLeader(peerUrls);
           const { last } = leader.data;
-          const others = last.members.filter((each) => each.id !== formatId(id));
+          const others = last.members.filter((each) => each.id !== id);
           if (others.some((each) => each.peerUrls[0] === to[0]))
             throw new EnvironmentError("unavailable", "the peer URL exists");
-          if (!leader.propose(changeMember(last, formatId(id), { peerUrls: to })))
+          if (!leader.propose(changeMember(last, id, { peerUrls: to })))
             throw new EnvironmentError("unavailable", "the request has timed out");
           world.states.add(isParked({ peerUrls: to }) ? "member parked" : "address updated");
           if (world.shouldInject("crashAfter", 300)) process.kill();
@@ -38,7 +37,7 @@ export function createMoveIo(host: Host, process: Process, signal: AbortSignal):
     listensOn: () => true,
     async relay({ to }) {
       const peer = network.findMember(host, to.peerUrls[0]);
-      if (member === undefined || peer?.id !== formatId(to.id)) return;
+      if (member === undefined || peer?.id !== to.id) return;
       world.states.add("messages relayed");
       member.relayedPeers.add(peer);
       try {

@@ -3,7 +3,6 @@
 import type { MemberProcess } from "#agent/machine.ts";
 import { comparePositions } from "#agent/rules/lineage.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
-import { isMajority } from "#lib/quorum.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";
 import { checkServing } from "../checkers/one-cluster-serves.ts";

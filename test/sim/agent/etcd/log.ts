@@ -1,7 +1,5 @@
 /** All logs of a run form one tree of immutable entries, so a log is just its last entry. */
 import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 /**
@@ -66,16 +64,4 @@ export function changeMember(
   change: Partial<ReportedMember>,
 ): Partial<Entry> {
   return { members: members.map((each) => (each.id === id ? { ...each, ...change } : each)) };
-}
-
-export function parseId(id: string): bigint {
-  return BigInt(`0x${id}`);
-}
-
-export function toMember({ id, name, peerUrls, clientUrls, isLearner }: ReportedMember): Member {
-  return { id: parseId(id), name, peerUrls, clientUrls, isLearner };
-}
-
-export function toReported(member: Member): ReportedMember {
-  return { ...member, id: formatId(member.id) };
 }

@@ -1,7 +1,6 @@
 /** The calls with which an agent makes room in its simulated member. */
 import type { Maintenance } from "#agent/upkeep/space-keeper.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { checkCompaction, checkDefragmentation, checkDisarm } from "../checkers/space-is-kept-safely.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
@@ -44,7 +43,7 @@ export function openMaintenance(host: Host, process: Process, signal: AbortSigna
     moveLeader: (id) =>
       call(({ data }) => {
         const target = world.hosts.find(
-          ({ member }) => member?.data.cluster === data.cluster && member.id === formatId(id),
+          ({ member }) => member?.data.cluster === data.cluster && member.id === id,
         );
         if (target?.member?.isActive) target.member.campaign(true);
         world.states.add("leader moved for a defragmentation");
@@ -53,7 +52,7 @@ export function openMaintenance(host: Host, process: Process, signal: AbortSigna
       call((member) => {
         const { cluster } = member.data;
         checkDisarm(member);
-        cluster.alarms = cluster.alarms.filter((alarm) => alarm.member !== formatId(id));
+        cluster.alarms = cluster.alarms.filter((alarm) => alarm.member !== id);
         cluster.disarmedAtMs = world.time.now;
         world.states.add("alarm disarmed");
       }),
