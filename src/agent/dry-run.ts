@@ -48,7 +48,7 @@ export interface Explanation {
  * @param asksVersion Whether to run the member's program, to compare its version with the cluster's.
  * @throws the errors with which the start would fail.
  */
-export function explainStart(
+function explainStart(
   machine: Machine,
   token: TokenReader,
   signal: AbortSignal,
@@ -125,10 +125,10 @@ async function explainAddition(
   const cluster = openTarget(network, () => target);
   const seen = await withConnection(cluster, signal, async () => {
     const replacement = new Replacement(cluster, clock, machine.logger);
-    await replacement.observe();
+    await replacement.survey();
     for (let surveys = 2; ; surveys++) {
       await clock.sleep(POLL_MS);
-      const last = await replacement.observe();
+      const last = await replacement.survey();
       if (!hasUnheardMember(last) || surveys === SURVEYS_MAX) return last;
     }
   }).catch(async (error: unknown) => {

@@ -231,7 +231,7 @@ export type AskAgent = (
 /** Calls the members directly, at their peer and client ports. */
 export interface MemberNetwork {
   /** Returns the member list of each peer that responds. This needs no quorum and no login, so it is only a hint. */
-  readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]>;
+  readMemberLists(urls: readonly string[]): Promise<readonly ClusterMembers[]>;
   /** Whether a member with this ID is running, according to its agent or its own metrics. */
   isServing(member: ReportedMember): Promise<boolean>;
   /** Connects without a certificate to see how the member's URLs are protected. A side that does not answer is absent. */

@@ -100,7 +100,7 @@ export function openMemberNetwork(
   const access = openClusterAccess(settings.member, settings.credentials);
   const probe = new PeerProbe(access, signal, askAgent);
   return {
-    readViews: (urls) => probe.readViews(urls),
+    readMemberLists: (urls) => probe.readMemberLists(urls),
     isServing: (member) => probe.isServing(member),
     observeProtection: (member) => observeProtection(member, access, settings.member.derivedTls),
     openCluster: (location) => new EtcdCluster(location, access, probe),

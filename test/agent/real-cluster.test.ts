@@ -101,7 +101,7 @@ async function startMachine(name: string, peerUrl: string, ...more: readonly str
     async openLeaderCluster(): Promise<LeaderCluster> {
       const cluster = new LeaderCluster(await readCluster(connection), access);
       onTestFinished(() => cluster.close());
-      await cluster.readRoster();
+      await cluster.surveyLeader();
       return cluster;
     },
     async stop(): Promise<void> {
@@ -131,7 +131,7 @@ describe("a machine that joins", () => {
     const { members, answering } = await a.openCluster().survey();
     expect(members).toMatchObject([{ id: a.memberId, name: "a" }]);
     expect([...answering]).toEqual([a.memberId]);
-    expect(await a.network.readViews([a.peerUrl, await reserveUrl()])).toMatchObject([
+    expect(await a.network.readMemberLists([a.peerUrl, await reserveUrl()])).toMatchObject([
       { clusterId: a.clusterId },
     ]);
   });
@@ -206,10 +206,10 @@ test("a member that a command removes is known to have left", async () => {
     () => "the learner is not listed",
   );
   const cluster = await a.openLeaderCluster();
-  expect([...(await cluster.readRoster()).healthy]).toEqual([a.memberId]);
+  expect([...(await cluster.surveyLeader()).healthy]).toEqual([a.memberId]);
   await cluster.markLeft({ ...leaving, name: "b" });
   await cluster.remove(memberId, TIMEOUT_MS);
-  expect((await cluster.readRoster()).members).toHaveLength(1);
+  expect((await cluster.surveyLeader()).members).toHaveLength(1);
   expect([await joiner.hasLeft(memberId), await joiner.hasLeft(a.memberId)]).toEqual([true, false]);
   expect([await cluster.isMarkedLeft("b"), await cluster.isMarkedLeft("a")]).toEqual([true, false]);
 });

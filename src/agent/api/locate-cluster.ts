@@ -7,7 +7,7 @@ import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import { isSecure } from "../member/cluster-access.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";
-import { chooseCluster } from "../rules/health/cluster-status-view.ts";
+import { chooseCluster } from "../rules/health/cluster-status.ts";
 import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
 import { findMachines, type MachineHints, readHints } from "./find-machines.ts";

@@ -3,7 +3,7 @@ import { EnvironmentError, isExpectedError, type Problem, toProblem } from "#lib
 import type { AgentNetwork } from "../machine.ts";
 import type { CollectedBackups } from "../rules/backups/summarize-backups.ts";
 import { REPAIR_BACKUPS } from "../rules/health/assess-cluster.ts";
-import { type ClusterStatusView, findMembership } from "../rules/health/cluster-status-view.ts";
+import { type ClusterStatus, findMembership } from "../rules/health/cluster-status.ts";
 import type { ListedBackup } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
 
@@ -17,7 +17,7 @@ const SLOW_MS = 30_000;
  */
 export async function backUpNow(
   network: AgentNetwork,
-  view: ClusterStatusView,
+  view: ClusterStatus,
   signal: AbortSignal,
   onSlow: (note: string) => void = () => undefined,
 ): Promise<CollectedBackups> {
@@ -56,7 +56,7 @@ export async function backUpNow(
   return { backups: [...byName.values()], warnings };
 }
 
-function explainNone(members: readonly AnsweringMachine[], view: ClusterStatusView): EnvironmentError {
+function explainNone(members: readonly AnsweringMachine[], view: ClusterStatus): EnvironmentError {
   if (view.machines.length === 0) {
     const answers = [...view.failures].map(([address, { text }]) => `${address}: ${text}`);
     return new EnvironmentError("agent_unreachable", ["no agent has answered", ...answers].join("; "), {

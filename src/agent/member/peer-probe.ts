@@ -52,7 +52,7 @@ export class PeerProbe {
   }
 
   /** Returns the views of the peers that respond. */
-  async readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]> {
+  async readMemberLists(urls: readonly string[]): Promise<readonly ClusterMembers[]> {
     const answers = await Promise.all(urls.map((url) => this.readMembers(url)));
     return answers.filter((answer) => "members" in answer);
   }
@@ -76,7 +76,7 @@ export class PeerProbe {
       () => void checkPaused().catch(() => undefined),
       REQUEST_TIMEOUT_MS - DIAL_TIMEOUT_MS,
     );
-    const all = await this.readViews(peerUrls);
+    const all = await this.readMemberLists(peerUrls);
     clearTimeout(timer);
     // Another cluster may have been given the address of a dead machine.
     const views = all.filter((view) => view.clusterId === clusterId);

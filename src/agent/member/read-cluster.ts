@@ -1,6 +1,6 @@
 /** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
 
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -18,9 +18,7 @@ const ALARMS_MAX = 16;
  * @throws EnvironmentError cluster_unavailable without a quorum or from a removed member, or learner_not_ready.
  * @throws RefusedError join_denied if the member rejects the credentials.
  */
-export async function readCluster(
-  member: Pick<MemberConnection, "call" | "endpoint">,
-): Promise<ObservedCluster> {
+export async function readCluster(member: Pick<MemberConnection, "call" | "endpoint">): Promise<ReportFacts> {
   const deadline = performance.now() + TIMEOUT_MS;
   try {
     // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.

@@ -60,7 +60,7 @@ async function callLearner(
   // member's certificate lists all of this machine's addresses.
   const asMember = machine.openMembers(() => Promise.resolve(undefined), signal);
   const [views, answer] = await Promise.all([
-    asMember.readViews([url]),
+    asMember.readMemberLists([url]),
     machine.agents.probePeer(url, signal),
   ]);
   if (views.some((view) => view.clusterId === clusterId)) return undefined;

@@ -91,7 +91,7 @@ async function evaluateRestart(
   const allUrls = [...new Set(listUrls([...data.members, ...(other?.members ?? [])]))];
   const listMembers = (id: string): Promise<readonly ReportedMember[] | undefined> => {
     const queryPeer = async (url: string): Promise<readonly ReportedMember[]> => {
-      const [view] = await network.readViews([url]);
+      const [view] = await network.readMemberLists([url]);
       if (view?.clusterId !== id) throw new Error(`${url} is no peer`);
       return view.members;
     };

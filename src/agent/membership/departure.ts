@@ -8,9 +8,9 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
 import {
   decideLeave,
+  type LeaderSurvey,
   type LeaveDecision,
   type LeaveGoal,
-  type Roster,
 } from "../rules/membership/decide-leave.ts";
 import type { JoinLock, RunningCluster } from "../rules/membership/survey.ts";
 import type { JoinClock } from "../rules/wait-log.ts";
@@ -22,9 +22,9 @@ import { getChangeTimeoutMs, poll, withClusterLock } from "./replacement.ts";
  */
 const CONFIRM_AFTER_MS = 3000;
 
-/** Only `readRoster` opens a connection. The methods throw the same errors as those of `RunningCluster`. */
+/** Only `surveyLeader` opens a connection. The methods throw the same errors as those of `RunningCluster`. */
 export interface ShrinkingCluster extends Pick<RunningCluster, "tryLock" | "remove"> {
-  readRoster(): Promise<Roster>;
+  surveyLeader(): Promise<LeaderSurvey>;
   moveLeader(id: string, timeoutMs: number): Promise<void>;
   /** Records that the member leaves on purpose, so that its machine does not join again. */
   markLeft(member: ReportedMember): Promise<void>;
@@ -69,8 +69,8 @@ export class Departure {
   }
 
   /** Waits until the cluster has a quorum and accepts the credentials. Changes nothing. */
-  readRoster(): Promise<Roster> {
-    return this.#poll(() => this.#cluster.readRoster());
+  surveyLeader(): Promise<LeaderSurvey> {
+    return this.#poll(() => this.#cluster.surveyLeader());
   }
 
   /**
@@ -80,7 +80,7 @@ export class Departure {
    * @throws RefusedError
    */
   async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly ReportedMember[] | undefined> {
-    const { members } = await this.readRoster();
+    const { members } = await this.surveyLeader();
     const [member, ...duplicates] = members.filter((each) => each.name === name || each.id === name);
     if (member === undefined) {
       if (!isOwn) await this.#checkLeft(name, members);
@@ -102,7 +102,7 @@ export class Departure {
 
   async #checkLeft(name: string, members: readonly ReportedMember[]): Promise<void> {
     const hasLeft = await this.#poll(async () => {
-      await this.#cluster.readRoster();
+      await this.#cluster.surveyLeader();
       return this.#cluster.isMarkedLeft(name);
     });
     if (hasLeft) return;
@@ -128,7 +128,7 @@ export class Departure {
     await this.#poll(async () => {
       const goal = await readGoal();
       for (;;) {
-        const decision = this.#decide(goal, await this.#cluster.readRoster());
+        const decision = this.#decide(goal, await this.#cluster.surveyLeader());
         const nowMs = this.#clock.now();
         rejectedAtMs = decision.type === "reject" ? (rejectedAtMs ?? nowMs) : undefined;
         if (decision.type === "reject" && nowMs - (rejectedAtMs ?? nowMs) >= CONFIRM_AFTER_MS)
@@ -148,7 +148,7 @@ export class Departure {
   /** Performs one step under the lock, and returns whether the goal has been reached. */
   async #takeStep(goal: LeaveGoal, lock: JoinLock): Promise<boolean> {
     const startMs = this.#clock.now();
-    const seen = await this.#cluster.readRoster();
+    const seen = await this.#cluster.surveyLeader();
     const decision = this.#decide(goal, seen);
     if ("reason" in decision) throw toWaitError(decision);
     // A shrink clears the record's voter count, because joining machines would grow the cluster back to it.
@@ -172,7 +172,7 @@ export class Departure {
     return "id" in goal && isChosen;
   }
 
-  #decide(goal: LeaveGoal, seen: Roster): LeaveDecision {
+  #decide(goal: LeaveGoal, seen: LeaderSurvey): LeaveDecision {
     const isUrgent = this.#clock.now() >= this.#urgentAtMs;
     // A dead member does not count as a copy of the data, so its removal need not wait for the cluster to be complete.
     const isDead = "id" in goal && this.#watchSilence(goal.id, seen) >= CONFIRM_AFTER_MS;
@@ -180,7 +180,7 @@ export class Departure {
   }
 
   /** Tracks the member's silence, and returns how many milliseconds it has lasted. */
-  #watchSilence(id: string, { healthy, leaderId, receivedBytes }: Roster): number {
+  #watchSilence(id: string, { healthy, leaderId, receivedBytes }: LeaderSurvey): number {
     const nowMs = this.#clock.now();
     const evidence = `${leaderId} ${receivedBytes?.get(id)}`;
     if (healthy.has(id)) this.#silence = undefined;

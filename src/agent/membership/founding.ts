@@ -60,7 +60,7 @@ export interface FoundingIo {
     checkClock(): void;
   };
   /** Implemented by `PeerProbe`. Returns the member lists of the peers that respond. */
-  readonly probe: { readViews(urls: readonly string[]): Promise<readonly ClusterMembers[]> };
+  readonly probe: { readMemberLists(urls: readonly string[]): Promise<readonly ClusterMembers[]> };
   /** Implemented by `FounderChecks`, which documents the errors. */
   readonly checks: {
     beforeRegistration(others: readonly SignedRegistration[]): Promise<FounderCalls>;
@@ -193,7 +193,7 @@ export class Founding {
     if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
       return { type: "wait", reason: `${count}: ${formatNames(registrations)}` };
     // If a founder already runs, then either the token was completed just now or the service has lost registrations.
-    if ((await this.#io.probe.readViews(listFounderUrls(registrations))).length > 0)
+    if ((await this.#io.probe.readMemberLists(listFounderUrls(registrations))).length > 0)
       return toWaitForReport(`only ${count}, but one of them already runs`);
     this.#io.token.checkClock();
     if (outside !== undefined) throw this.#createWindowError(descriptor, outside, count);
@@ -225,7 +225,7 @@ export class Founding {
     const own = formatId(computeMemberId(this.#self.peerUrls, token));
     const { report } = this.#io.token;
     const reported = report === undefined ? [] : [report];
-    const probed = await this.#io.probe.readViews([
+    const probed = await this.#io.probe.readMemberLists([
       ...new Set([...urls, ...reported.flatMap(({ members }) => listFounderUrls(members))]),
     ]);
     // Other parts of the agent read the token too, so a report may have arrived during the probe.

@@ -135,7 +135,7 @@ async function awaitAgreement(
     clock.now() < untilMs;
     await clock.sleep(AGREEMENT.pauseMs)
   ) {
-    const views = await network.readViews(urls);
+    const views = await network.readMemberLists(urls);
     if (views.every((view) => view.members.some(({ id }) => id === memberId))) return;
   }
 }

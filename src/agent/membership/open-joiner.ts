@@ -98,11 +98,11 @@ export class OpenJoiner {
   async #assessToken(): Promise<Situation> {
     const { size, values } = await this.#token.read();
     const cluster = buildInitialCluster(values, this.#token.protocol.token);
-    const readViews = () => this.#probe.readViews([...cluster.members.values()].flat());
+    const readMemberLists = () => this.#probe.readMemberLists([...cluster.members.values()].flat());
     const isRegistered = values.includes(formatMemberValue(this.#self.name, this.#self.peerUrls));
     if (values.length < size) {
       const reason = `${values.length} of ${size} members have registered`;
-      if ((await readViews()).length === 0) return { type: "register", isRegistered, reason };
+      if ((await readMemberLists()).length === 0) return { type: "register", isRegistered, reason };
       // A member already runs, so either the token was completed just now or it has lost registrations.
       const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;
       throw new EnvironmentError("token_behind", problem);
@@ -111,7 +111,7 @@ export class OpenJoiner {
     if (!isRegistered || !this.#mark.exists() || mayHaveVoted(this.#options.config))
       return toFullResult(cluster);
     const clusterId = formatId(foundCluster(cluster.members, cluster.token).id);
-    const isAwaited = (await readViews())
+    const isAwaited = (await readMemberLists())
       .filter((view) => view.clusterId === clusterId)
       .every(({ members }) => members.find(({ id }) => id === formatId(this.#id))?.clientUrls.length === 0);
     return isAwaited

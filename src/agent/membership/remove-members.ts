@@ -18,7 +18,7 @@ import { readCluster } from "../member/read-cluster.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
-import type { Roster } from "../rules/membership/decide-leave.ts";
+import type { LeaderSurvey } from "../rules/membership/decide-leave.ts";
 import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/join-record.ts";
 import { parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
@@ -115,12 +115,12 @@ export class LeaderCluster implements ShrinkingCluster {
     this.#access = access;
   }
 
-  /** The link through which the last roster was read. */
+  /** The link through which the last survey was made. */
   get link(): MemberLink {
-    return must(this.#link, () => "a lock or a change must follow a roster");
+    return must(this.#link, () => "a lock or a change must follow a survey");
   }
 
-  async readRoster(): Promise<Roster> {
+  async surveyLeader(): Promise<LeaderSurvey> {
     for (let isSecond = false; ; isSecond = true) {
       if (this.#link === undefined || this.#link.failure !== undefined) await this.#connect();
       const seen = await this.link.read();
@@ -225,7 +225,7 @@ export class LeaderCluster implements ShrinkingCluster {
    * Reads how many bytes the leader has received from each peer. A member that this machine cannot reach may still be
    * talking to the leader.
    */
-  async #readReceived(leaderId: string): Promise<Roster["receivedBytes"]> {
+  async #readReceived(leaderId: string): Promise<LeaderSurvey["receivedBytes"]> {
     const options = { tls: this.#access.tls.options, timeoutMs: METRICS_TIMEOUT_MS };
     const request = { method: "GET", path: "/metrics" } as const;
     const page = await requestMember(this.link.connection.endpoint, request, options).catch(() => undefined);

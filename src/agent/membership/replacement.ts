@@ -20,7 +20,7 @@ import {
   sharesUrl,
 } from "../rules/membership/decide-join.ts";
 import type { JoinRecord } from "../rules/membership/join-record.ts";
-import { hasUnheardMember, type Observation, toObservation } from "../rules/membership/liveness.ts";
+import { type AssessedSurvey, assessSurvey, hasUnheardMember } from "../rules/membership/liveness.ts";
 import type { Admission, JoinLock, RunningCluster, Survey } from "../rules/membership/survey.ts";
 import { type LearnerEvidence, type LearnerWatch, watchLearner } from "../rules/membership/watch-learner.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
@@ -48,7 +48,7 @@ export type JoinOutcome =
  */
 export interface JoinChecks {
   /** Runs outside the lock. */
-  beforeStep(seen: Observation, step: JoinDecision["type"]): Promise<void>;
+  beforeStep(seen: AssessedSurvey, step: JoinDecision["type"]): Promise<void>;
   afterFailedSurvey(): Promise<void>;
 }
 
@@ -57,7 +57,7 @@ export class Replacement {
   readonly #clock: JoinClock;
   readonly #logger: JoinLogger;
   readonly #probe: ProbeLearner | undefined;
-  #seen: Observation | undefined;
+  #seen: AssessedSurvey | undefined;
   #learner: LearnerWatch | undefined;
   #isAddRejected = false;
   #yieldMs = 0;
@@ -93,7 +93,7 @@ export class Replacement {
       wait(error.message);
     };
     return poll(this.#clock, onFailure, async () => {
-      const seen = await this.#observeWithLearner().catch(async (error: unknown) => {
+      const seen = await this.#surveyWithLearner().catch(async (error: unknown) => {
         if (error instanceof EnvironmentError) await checks?.afterFailedSurvey();
         throw error;
       });
@@ -121,7 +121,7 @@ export class Replacement {
    * @returns whether the time is up.
    */
   async #sleepUntilReplaceable(
-    { startMs, endMs }: Observation,
+    { startMs, endMs }: AssessedSurvey,
     leftMs: number | undefined,
   ): Promise<boolean> {
     if (leftMs === undefined) return false;
@@ -145,9 +145,9 @@ export class Replacement {
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
   async tryFinish(self: Registrant): Promise<void> {
-    if (findJoiningSelf(self, await this.#observeWithLearner()) === undefined) return;
+    if (findJoiningSelf(self, await this.#surveyWithLearner()) === undefined) return;
     await withClusterLock(this.#cluster, async (lock) => {
-      const seen = await this.observe();
+      const seen = await this.survey();
       const member = findJoiningSelf(self, seen);
       if (member !== undefined) await this.#promote(member, seen, lock);
     });
@@ -155,9 +155,9 @@ export class Replacement {
 
   /** Looks at the joining learner once, and removes it if it has stalled. @throws the errors of RunningCluster. */
   async removeStalledLearner(replaceAfterMs: number): Promise<void> {
-    if (decideStalledRemoval(await this.#observeWithLearner(), replaceAfterMs) === undefined) return;
+    if (decideStalledRemoval(await this.#surveyWithLearner(), replaceAfterMs) === undefined) return;
     await withClusterLock(this.#cluster, async (lock) => {
-      const seen = await this.observe();
+      const seen = await this.survey();
       const decision = decideStalledRemoval(seen, replaceAfterMs);
       if (decision === undefined) return;
       const { record } = seen;
@@ -172,8 +172,8 @@ export class Replacement {
    * Surveys the cluster and probes the joining learner. Never call it under the lock, because a call to a blocked port
    * takes seconds.
    */
-  async #observeWithLearner(): Promise<Observation> {
-    const seen = await this.observe();
+  async #surveyWithLearner(): Promise<AssessedSurvey> {
+    const seen = await this.survey();
     const member = findJoiningLearner(seen);
     const previous = this.#learner;
     this.#learner = undefined;
@@ -190,7 +190,7 @@ export class Replacement {
     return { ...seen, learner: this.#learner };
   }
 
-  async observe(): Promise<Observation> {
+  async survey(): Promise<AssessedSurvey> {
     const previous = this.#seen;
     // Clear this first, so that a failed survey restarts the observation. Silence counts only while there is a quorum.
     this.#seen = undefined;
@@ -200,7 +200,7 @@ export class Replacement {
       previous !== undefined && previous.connection === survey.connection && previous.term === survey.term;
     this.#isAddRejected &&= isContinued;
     if (!isContinued) this.#learner = undefined;
-    this.#seen = toObservation(isContinued ? previous : undefined, {
+    this.#seen = assessSurvey(isContinued ? previous : undefined, {
       ...survey,
       startMs,
       endMs: this.#clock.now(),
@@ -209,7 +209,7 @@ export class Replacement {
     return { ...this.#seen, learner: isRecent ? this.#learner : undefined };
   }
 
-  #decide(self: Newcomer, seen: Observation): JoinDecision {
+  #decide(self: Newcomer, seen: AssessedSurvey): JoinDecision {
     const decision = decideJoin(self, seen, this.#isAddRejected);
     // The back-off starts again with each new vacancy. Otherwise two broken machines could take turns filling it.
     this.#vacantSinceMs = decision.type === "add" ? (this.#vacantSinceMs ?? seen.startMs) : undefined;
@@ -227,7 +227,7 @@ export class Replacement {
    */
   async #changeMembers(self: Newcomer, lock: JoinLock): Promise<JoinOutcome | undefined> {
     for (;;) {
-      const seen = await this.observe();
+      const seen = await this.survey();
       const decision = this.#decide(self, seen);
       if (decision.type === "add") return this.#add(self, seen, lock);
       if (decision.type === "wait" || decision.type === "full") return undefined;
@@ -247,7 +247,7 @@ export class Replacement {
     }
   }
 
-  async #add(self: Newcomer, seen: Observation, lock: JoinLock): Promise<JoinOutcome> {
+  async #add(self: Newcomer, seen: AssessedSurvey, lock: JoinLock): Promise<JoinOutcome> {
     await lock.write(buildJoinRecord("add", self, seen));
     const admission = await this.#cluster.add(
       self.peerUrls,
@@ -264,7 +264,7 @@ export class Replacement {
   }
 
   /** Promotes a learner, and closes the join record. For a member that already votes, it only closes the record. */
-  async #promote(member: ReportedMember, seen: Observation, lock: JoinLock): Promise<void> {
+  async #promote(member: ReportedMember, seen: AssessedSurvey, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
       const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
@@ -299,7 +299,7 @@ export class Replacement {
     });
   }
 
-  #getChangeTimeoutMs({ startMs }: Observation): number {
+  #getChangeTimeoutMs({ startMs }: AssessedSurvey): number {
     return getChangeTimeoutMs(startMs, this.#clock);
   }
 }
@@ -352,7 +352,7 @@ export async function withClusterLock<T>(
 function buildJoinRecord(
   step: JoinRecord["step"],
   { name, peerUrls, size }: Newcomer,
-  seen: Observation,
+  seen: AssessedSurvey,
 ): JoinRecord {
   const voters = Math.max(listVoters(seen).length, seen.record?.voters ?? 0);
   return { step, name, peerUrls, voters: voters > size ? voters : 0 };
@@ -362,7 +362,7 @@ function buildJoinRecord(
  * Returns this machine's member if the join record says that it is still joining.
  * @throws EnvironmentError if it is a learner that cannot be promoted yet.
  */
-function findJoiningSelf(self: Registrant, seen: Observation): ReportedMember | undefined {
+function findJoiningSelf(self: Registrant, seen: AssessedSurvey): ReportedMember | undefined {
   const { record, members } = seen;
   if (record?.step !== "promote" || !sharesUrl(record, self)) return undefined;
   const member = members.find((each) => sharesUrl(each, self));

@@ -10,7 +10,7 @@ import {
   rejectCopiedDisk,
   START,
 } from "../rules/membership/decide-restart.ts";
-import { type Observation, toObservation } from "../rules/membership/liveness.ts";
+import { type AssessedSurvey, assessSurvey } from "../rules/membership/liveness.ts";
 import type { JoinLock, RunningCluster } from "../rules/membership/survey.ts";
 import type { JoinClock } from "../rules/wait-log.ts";
 import { LOCK_TTL_SECONDS, POLL_MS } from "./replacement.ts";
@@ -53,27 +53,30 @@ export class Restart {
     const self = this.#self;
     const { listMembers, isServing } = this.#io;
     const { data } = self;
-    if (data.type === "damaged") return this.#decideBySurvey(await this.#observe(), data.nodeId);
+    if (data.type === "damaged") return this.#decideBySurvey(await this.#survey(), data.nodeId);
     const members = await listMembers(data.clusterId);
     if (data.clusterId !== self.clusterId) {
       // The data is from another cluster than the token's. Start anyway if that cluster runs, because it may need this
       // member, or if the token's cluster does not respond.
       if (members !== undefined || (await listMembers(self.clusterId)) === undefined) return START;
-      return decideRestart(self, await this.#observe());
+      return decideRestart(self, await this.#survey());
     }
     const own = members?.find(({ id }) => id === data.nodeId);
     if (members === undefined) return START;
     // In a dry run, a missing log is no problem: the learner may be running and still receiving it.
     if (own !== undefined && !hasMoved(own, self))
-      return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#observe(), data.nodeId) : START;
+      return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#survey(), data.nodeId) : START;
     if (own !== undefined && (await isServing(own))) return rejectCopiedDisk(own);
-    const first = await this.#observe();
+    const first = await this.#survey();
     if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
     if (!first.members.some(({ id }) => id === data.nodeId)) return this.#decideBySurvey(first, data.nodeId);
     return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
   }
 
-  async #decideBySurvey(seen: Observation | undefined, nodeId: string | undefined): Promise<RestartDecision> {
+  async #decideBySurvey(
+    seen: AssessedSurvey | undefined,
+    nodeId: string | undefined,
+  ): Promise<RestartDecision> {
     const isRemoved = nodeId !== undefined && seen?.members.every(({ id }) => id !== nodeId) === true;
     const hasLeft = isRemoved && (await this.#io.cluster.hasLeft(nodeId));
     return decideRestart({ ...this.#self, hasLeft }, seen);
@@ -84,9 +87,9 @@ export class Restart {
    * of the disk has to wait and sees this member running before it decides.
    */
   async #decideAtNewAddress(lock: JoinLock | undefined): Promise<RestartDecision> {
-    const before = await this.#observe();
+    const before = await this.#survey();
     await this.#io.clock.sleep(POLL_MS);
-    const decision = decideRestart(this.#self, (await this.#observe(before)) ?? before);
+    const decision = decideRestart(this.#self, (await this.#survey(before)) ?? before);
     if (decision.type !== "start") await lock?.release();
     return decision;
   }
@@ -100,7 +103,7 @@ export class Restart {
     return undefined;
   }
 
-  async #observe(previous?: Observation): Promise<Observation | undefined> {
+  async #survey(previous?: AssessedSurvey): Promise<AssessedSurvey | undefined> {
     const { clock, cluster } = this.#io;
     const { data } = this.#self;
     for (const untilMs = clock.now() + SURVEY_RETRY_MS; ; await clock.sleep(POLL_MS)) {
@@ -117,7 +120,7 @@ export class Restart {
         );
         // Leave out the agents' word, because an original that keeps exiting is no less dangerous while it runs.
         const evidence = { ...survey, answering, agents: undefined };
-        return toObservation(previous, { ...evidence, startMs, endMs: clock.now() });
+        return assessSurvey(previous, { ...evidence, startMs, endMs: clock.now() });
       }
       if (clock.now() >= untilMs) return undefined;
     }

@@ -42,7 +42,7 @@ export type PeerProbeResult =
   | ConnectionFailure;
 
 /** Whether the response could come from a running member of this cluster. */
-export function mayBeMember(answer: PeerProbeResult | undefined, clusterId: string): boolean {
+function mayBeMember(answer: PeerProbeResult | undefined, clusterId: string): boolean {
   if (answer?.type === "member") return answer.clusterId === clusterId;
   return answer?.type === "listening" || answer?.type === "certificate";
 }

@@ -6,8 +6,8 @@ import { deleteSignedToken } from "#client/signed/manage-token.ts";
 import {
   buildNextReport,
   countReportedVoters,
-  type ObservedCluster,
   type ReportContent,
+  type ReportFacts,
 } from "#client/signed/next-report.ts";
 import { readIfKnown } from "#client/signed/read-if-known.ts";
 import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
@@ -55,7 +55,7 @@ export function adoptCluster(
   });
 }
 
-function describe({ clusterId, members }: Pick<ObservedCluster, "clusterId" | "members">): string {
+function describe({ clusterId, members }: Pick<ReportFacts, "clusterId" | "members">): string {
   return `cluster ${clusterId} (${members.map(({ name, id }) => name || id).join(", ")})`;
 }
 
@@ -74,7 +74,7 @@ export interface Predecessor {
  */
 export async function createSuccessor(
   token: Reporter["token"],
-  cluster: Pick<ObservedCluster, "clusterId" | "members">,
+  cluster: Pick<ReportFacts, "clusterId" | "members">,
   predecessor: Predecessor,
   given: Omit<SignedTokenSettings, "size">,
 ): Promise<ReportContent> {

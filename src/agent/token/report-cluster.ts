@@ -2,8 +2,8 @@
 import {
   buildNextReport,
   isReportCurrent,
-  type ObservedCluster,
   type ReportContent,
+  type ReportFacts,
 } from "#client/signed/next-report.ts";
 import { readIfKnown } from "#client/signed/read-if-known.ts";
 import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
@@ -19,7 +19,7 @@ export interface Reporter {
     readonly retryAfterMs?: number;
   };
   /** Reads the cluster's members, always through the same member. */
-  readonly readCluster: () => Promise<ObservedCluster>;
+  readonly readCluster: () => Promise<ReportFacts>;
   readonly memory: ReportMemory;
   /** If this is omitted, a report repeats the last health, with its old time. */
   readonly watch?: HealthSource;
@@ -31,9 +31,9 @@ export interface Reporter {
 
 /** `HealthWatch` implements and explains these methods. */
 interface HealthSource {
-  observe(view: ObservedCluster, last: ReportContent): Promise<void>;
+  observe(view: ReportFacts, last: ReportContent): Promise<void>;
   hasNews(last: ReportContent): boolean;
-  collectFindings(view: ObservedCluster, last: ReportContent): Promise<Partial<ReportContent>>;
+  collectFindings(view: ReportFacts, last: ReportContent): Promise<Partial<ReportContent>>;
 }
 
 /**

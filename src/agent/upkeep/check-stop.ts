@@ -3,7 +3,7 @@
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
-import { getOwnCluster } from "../rules/health/cluster-status-view.ts";
+import { getOwnCluster } from "../rules/health/cluster-status.ts";
 import { assessStop, type Readiness, type StopEvidence } from "../rules/health/readiness.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 

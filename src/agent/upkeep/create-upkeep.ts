@@ -1,7 +1,7 @@
 /** Connects `runUpkeep` to a real member. */
 
 import { setMaxListeners } from "node:events";
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
@@ -55,7 +55,7 @@ function createClusterReader(settings: AgentSettings, signal: AbortSignal): Upke
   let connect: (() => Promise<MemberConnection>) | undefined;
   let connection: MemberConnection | undefined;
   signal.addEventListener("abort", () => connection?.close(), { once: true });
-  const read = async (identity: MemberIds): Promise<ObservedCluster> => {
+  const read = async (identity: MemberIds): Promise<ReportFacts> => {
     try {
       connect ??= createOwnConnector(settings, identity, signal);
       connection ??= await connect();

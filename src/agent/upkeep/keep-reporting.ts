@@ -1,6 +1,6 @@
 /** Keeps a signed token up to date for as long as a member runs. */
 
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { hasSameMembers } from "#wire/signed/messages.ts";
@@ -39,14 +39,14 @@ export async function keepReporting(
 ): Promise<never> {
   const failures = new FailureLog(logger, onFault);
   const { memory, watch } = reporter;
-  const readCluster = (): Promise<ObservedCluster> =>
+  const readCluster = (): Promise<ReportFacts> =>
     reporter.readCluster().catch(async (error: unknown) => {
       const view =
         hasCode(error, "cluster_unavailable") && memory.report && (await watch?.detectOutage(memory.report));
       if (!view) throw error;
       return view;
     });
-  let seen: ObservedCluster | undefined;
+  let seen: ReportFacts | undefined;
   let checkAt = 0;
   let pausedUntil = 0;
   let isOverdue = false;

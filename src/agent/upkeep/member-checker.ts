@@ -112,7 +112,7 @@ export class MemberChecker {
     }
     if (status !== undefined && role !== undefined && (role !== "unknown" || serves === false))
       return { ...facts, result: toResult(status), evidence };
-    const views = await this.#network.readViews(peerUrls);
+    const views = await this.#network.readMemberLists(peerUrls);
     if (!views.some(({ clusterId }) => clusterId === this.#clusterId))
       return { ...facts, result: "down", evidence: UNREACHABLE };
     return { ...facts, result: "answers", ...(status === undefined && { isAgentSilent: true }) };

@@ -3,7 +3,7 @@
  * All time and I/O come from the context and `UpkeepIo`, so the simulator runs this code unchanged.
  */
 
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
   EnvironmentError,
@@ -42,7 +42,7 @@ const NO_MEMBER_LIST: Problem = {
 /** Each call ends when the upkeep's signal aborts. A call that throws is retried. */
 export interface UpkeepIo {
   /** Asks this machine's member. @throws the errors of `readCluster`. */
-  readCluster(identity: MemberIds): Promise<ObservedCluster>;
+  readCluster(identity: MemberIds): Promise<ReportFacts>;
   /** Keeps the member listed with this machine's peer URLs. */
   updatePeerUrls(location: ClusterLocation, own: ReportedMember): Promise<void>;
   /** Makes one attempt. @throws the error that would stop a newcomer. */
@@ -288,11 +288,11 @@ class UpkeepRun {
       check: (members) => checker.check(members),
       date,
     });
-    const readCluster = async (): Promise<ObservedCluster> => {
+    const readCluster = async (): Promise<ReportFacts> => {
       // A member that is being defragmented answers no reads, which must not count as a failed report.
       while (this.#context.isDefragmenting) await this.#clock.sleep(START.pollMs);
       this.#signal.throwIfAborted();
-      let view: ObservedCluster | undefined;
+      let view: ReportFacts | undefined;
       try {
         view = await this.#io.readCluster(identity);
         return view;

@@ -2,7 +2,8 @@
  * Keeps room in a member's database: it compacts, defragments and disarms the NOSPACE alarm, as rules/space.ts decides.
  * It also gives a newcomer its quota back. docs/internals/space.md explains the design. The simulator runs this class as it is.
  */
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { adviseNearQuota, formatQuotaShare, getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
@@ -19,7 +20,7 @@ import {
   type MemberStatus,
 } from "../rules/machine-status.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
-import type { TimedSurvey } from "../rules/membership/liveness.ts";
+import { type Survey } from "../rules/membership/survey.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import {
   checkRoomForCopy,
@@ -58,7 +59,7 @@ export interface SpaceIo {
   readonly memberId: string;
   readonly maintenance: Maintenance;
   /** Makes a linearizable read at this machine's member. */
-  readCluster(): Promise<ObservedCluster>;
+  readCluster(): Promise<ReportFacts>;
   openCluster(): OpenCluster;
   /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
@@ -156,6 +157,7 @@ export class SpaceKeeper {
 
   async #disarm(cluster: OpenCluster): Promise<void> {
     const { logger } = this.#context.machine;
+    const startMs = this.#clock.now();
     const { others, seen } = await this.#survey(cluster);
     // The compaction may have taken minutes, so the alarms are read again.
     const { alarms = [] } = await this.#io.readCluster();
@@ -165,7 +167,7 @@ export class SpaceKeeper {
     if (decision.type === "remove") {
       // This takes no lock, because a full database grants none. For the same reason, no other machine can begin a
       // member change meanwhile.
-      await cluster.remove(decision.member.id, getChangeTimeoutMs(seen.startMs, this.#clock));
+      await cluster.remove(decision.member.id, getChangeTimeoutMs(startMs, this.#clock));
       return logger.warn("removed a learner whose database is full", {
         member: formatMemberLabel(decision.member),
       });
@@ -282,9 +284,8 @@ export class SpaceKeeper {
     return others;
   }
 
-  async #survey(cluster: OpenCluster): Promise<{ others: readonly OtherMember[]; seen: TimedSurvey }> {
-    const startMs = this.#clock.now();
-    const seen = { ...(await cluster.survey()), startMs, endMs: this.#clock.now() };
+  async #survey(cluster: OpenCluster): Promise<{ others: readonly OtherMember[]; seen: Survey }> {
+    const seen = await cluster.survey();
     const asked = seen.members
       .filter(({ id }) => id !== this.#io.memberId)
       .map(async (member) => ({

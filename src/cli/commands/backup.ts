@@ -5,7 +5,7 @@ import { backUpNow } from "#agent/backup/back-up-now.ts";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
-import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
+import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
@@ -112,7 +112,7 @@ async function queryMachines(values: Values): Promise<string> {
     date: Date.now,
     signal,
   });
-  const view = buildClusterStatusView(survey, { report });
+  const view = toClusterStatus(survey, { report });
   // Only warn about silent voters that have started. A machine that once tried to join is still called for a while, but
   // it has no backups.
   const started = view.silent.filter(({ name, isLearner }) => name !== "" && !isLearner);

@@ -8,8 +8,8 @@ import {
   type SignedTokenSettings,
 } from "#wire/signed/messages.ts";
 
-/** A cluster, as one member sees it after asking a quorum. */
-export interface ObservedCluster {
+/** The facts for a report, which one member has read after asking a quorum. */
+export interface ReportFacts {
   /** Lower-case hex. */
   readonly clusterId: string;
   readonly members: readonly ReportedMember[];
@@ -43,7 +43,7 @@ export function chooseTrustedReport<R extends Report>(
  * @param settings Used before the first report. Without them, the wanted size is the current one.
  */
 export function buildNextReport(
-  { clusterId, members }: Pick<ObservedCluster, "clusterId" | "members">,
+  { clusterId, members }: Pick<ReportFacts, "clusterId" | "members">,
   kept: Report | undefined,
   shown: Report | undefined,
   settings: SignedTokenSettings = { size: countReportedVoters({ members }) },
@@ -102,6 +102,6 @@ export function isReportCurrent(shown: Report | undefined, next: ReportContent):
 }
 
 /** Counts the voting members. */
-export function countReportedVoters({ members }: Pick<ObservedCluster, "members">): number {
+export function countReportedVoters({ members }: Pick<ReportFacts, "members">): number {
   return members.filter(({ isLearner }) => !isLearner).length;
 }

@@ -32,7 +32,7 @@ async function createStateProbe(
     new AbortController().signal,
   );
   // Stub the request for the member list. It fails in every case anyway, but for a paused member only after a timeout.
-  vi.spyOn(probe, "readViews").mockResolvedValue([]);
+  vi.spyOn(probe, "readMemberLists").mockResolvedValue([]);
   const member = await listenAsMember(server, scheme);
   return async () => (await probe.probeMember(member, "1")).state;
 }

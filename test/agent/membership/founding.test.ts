@@ -64,7 +64,7 @@ function machine(
       token: openReader(
         new SignedToken({ url: new URL(`http://service/${key.token}`), http: { request } }, key),
       ),
-      probe: { readViews: () => Promise.resolve(views) },
+      probe: { readMemberLists: () => Promise.resolve(views) },
       checks: { beforeRegistration: callFounders, beforeStart: callFounders },
       mark: {
         read: () => seen.nonce,

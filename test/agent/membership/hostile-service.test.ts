@@ -54,7 +54,7 @@ function startFounder(token: SignedToken, nonce: string, date: number): Promise<
     Promise.resolve({ reached: others.length, failures: [] });
   const io = {
     token: openReader(token),
-    probe: { readViews: () => Promise.resolve([]) },
+    probe: { readMemberLists: () => Promise.resolve([]) },
     checks: { beforeRegistration: callFounders, beforeStart: callFounders },
     mark,
     clock,

@@ -66,7 +66,7 @@ test.for(["connection", "term"] as const)(
   "silence that was observed in one %s does not count in the next",
   async (field) => {
     const { state, replacement } = createCluster();
-    const look = async (): Promise<unknown> => (await replacement.observe()).liveness.get("3")?.type;
+    const look = async (): Promise<unknown> => (await replacement.survey()).liveness.get("3")?.type;
     expect([await look(), await look()]).toEqual(["unknown", "silent"]);
     state[field]++;
     expect([await look(), await look()]).toEqual(["unknown", "silent"]);

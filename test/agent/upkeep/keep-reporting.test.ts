@@ -7,13 +7,13 @@ import { reportCluster } from "#agent/token/report-cluster.ts";
 import { openReportMemory, REPORT_FILE } from "#agent/token/report-memory.ts";
 import { keepReporting } from "#agent/upkeep/keep-reporting.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { FakeService } from "./fake-service.ts";
 
-function makeView(ids: string, isLeader = true, clusterId = "c1"): ObservedCluster {
+function makeView(ids: string, isLeader = true, clusterId = "c1"): ReportFacts {
   const members = Array.from(ids, (id) => ({
     id,
     name: id,
@@ -24,7 +24,7 @@ function makeView(ids: string, isLeader = true, clusterId = "c1"): ObservedClust
   return { clusterId, members, isLeader };
 }
 
-function adopt(token: FakeService, view: ObservedCluster, supersedes = false): Promise<unknown> {
+function adopt(token: FakeService, view: ReportFacts, supersedes = false): Promise<unknown> {
   return adoptCluster({ token, readCluster: () => Promise.resolve(view) }, { supersedes, label: "team-a" });
 }
 
@@ -40,7 +40,7 @@ async function start(isLeader = true, given?: FakeService, directory?: string) {
     lines,
     reportLines,
     date: Date.now,
-    view: makeView("abc", isLeader) as ObservedCluster | Error,
+    view: makeView("abc", isLeader) as ReportFacts | Error,
     memory: openReportMemory(token.key.token, directory),
     readCluster: () =>
       member.view instanceof Error ? Promise.reject(member.view) : Promise.resolve(member.view),

@@ -40,7 +40,7 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
         sleep: (ms: number) => sleep(ms, signal),
       }),
       openMembers: () => ({
-        readViews: () => Promise.resolve([{ clusterId: clusterId }]),
+        readMemberLists: () => Promise.resolve([{ clusterId: clusterId }]),
         openCluster: () => cluster,
       }),
     },

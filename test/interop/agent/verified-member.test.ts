@@ -160,7 +160,7 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
       await lab.ok("curl", ["-s", "--cacert", ca, `${impostor.clientUrl}/metrics`]),
     )?.[1];
   // A dry run only observes.
-  const seen = await eventually("a survey succeeds", () => replacement.observe());
+  const seen = await eventually("a survey succeeds", () => replacement.survey());
   expect(await logins()).toBe("0");
   expect(seen.members.map(({ name }) => name).toSorted()).toEqual(["m1", "m2"]);
   expect(await replacement.join({ ...NEWCOMER, peerUrls: [own] })).toMatchObject({ type: "added" });

@@ -96,7 +96,7 @@ export class Network {
   openMembers(process: Process, signal: AbortSignal): MemberNetwork {
     const { attacker } = this.#world;
     return {
-      readViews: async (urls) => {
+      readMemberLists: async (urls) => {
         await this.#dial(process, urls);
         const views = urls.flatMap(
           (url) =>

@@ -8,7 +8,7 @@ import { confirmSize } from "#agent/membership/remove-members.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { CollectedBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
-import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
+import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import type { MachineSurvey, SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
@@ -145,11 +145,7 @@ export class Operator implements Computer {
     await this.#run("backup --now", async (process) => {
       const { survey, hints } = await this.#survey(process, []);
       const { signal } = new AbortController();
-      result = await backUpNow(
-        world.network.openAgents(process),
-        buildClusterStatusView(survey, hints),
-        signal,
-      );
+      result = await backUpNow(world.network.openAgents(process), toClusterStatus(survey, hints), signal);
     });
     for (const backup of result.backups) check(backup);
     return result;

@@ -58,7 +58,7 @@ export function findGivenHost(given: Given): string | undefined {
  * Chooses the URLs, the certificates and the compaction.
  * @throws UsageError if the operator's TLS settings for peers or for clients are incomplete.
  */
-export function chooseSettings(given: Given, placement: Placement, paths: TlsPaths): DefaultSettings {
+function chooseSettings(given: Given, placement: Placement, paths: TlsPaths): DefaultSettings {
   const { address, isExclusive } = placement;
   const everywhere = isIP(address) === 6 ? "::" : "0.0.0.0";
   const listenHost = isExclusive ? address : (readUrls(given, PEER.listen)[0]?.host ?? everywhere);

@@ -23,12 +23,7 @@ import { listOpenAttempts, uniqueBy } from "../recovery/known-clusters.ts";
 import { formatTime } from "../recovery/recovery-request.ts";
 import { findShortage } from "../recovery/recovery-source.ts";
 import { assessRotation, type Rotation } from "./assess-rotation.ts";
-import {
-  buildClusterStatusView,
-  type ClusterStatusView,
-  findMembership,
-  type TokenHints,
-} from "./cluster-status-view.ts";
+import { type ClusterStatus, findMembership, type TokenHints, toClusterStatus } from "./cluster-status.ts";
 import {
   adviseRejoin,
   CERTIFICATE_ADVICE,
@@ -80,7 +75,7 @@ export interface StatusRow {
 
 /** @param hints Empty if the discovery service was not asked. */
 export function assessCluster(survey: MachineSurvey, hints: TokenHints): ClusterVerdict {
-  const view = buildClusterStatusView(survey, hints);
+  const view = toClusterStatus(survey, hints);
   const { rotation, findings: mistakes } = assessRotation(view, hints.secrets ?? []);
   const own = [
     // These come first, because a missing secret explains most other findings.
@@ -109,7 +104,7 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
 
 function toMachineRow(
   machine: AnsweringMachine,
-  view: ClusterStatusView,
+  view: ClusterStatus,
   members: readonly JudgedMember[],
 ): StatusRow {
   const { name, member, activity, data } = machine;
@@ -136,10 +131,7 @@ function toMachineRow(
   };
 }
 
-function listSilentRows(
-  { silent }: ClusterStatusView,
-  members: readonly JudgedMember[],
-): readonly StatusRow[] {
+function listSilentRows({ silent }: ClusterStatus, members: readonly JudgedMember[]): readonly StatusRow[] {
   return silent.map((member) => ({
     name: member.label,
     address: listAgentAddresses(member)[0],
@@ -166,7 +158,7 @@ function describeOutsider(machine: AnsweringMachine): StatusRow["health"] {
 }
 
 /** The findings about the cluster as a whole that need the agents' own facts. */
-function checkClusterStatus(view: ClusterStatusView, hints: TokenHints): readonly Finding[] {
+function checkClusterStatus(view: ClusterStatus, hints: TokenHints): readonly Finding[] {
   const found = [
     // Report only the first of these findings, because each one explains those after it.
     checkAnswers(view, hints) ?? checkAttempts(view) ?? checkSplit(view),
@@ -176,7 +168,7 @@ function checkClusterStatus(view: ClusterStatusView, hints: TokenHints): readonl
   return found.filter((finding) => finding !== undefined);
 }
 
-function checkAnswers({ machines, failures }: ClusterStatusView, { error }: TokenHints): Finding | undefined {
+function checkAnswers({ machines, failures }: ClusterStatus, { error }: TokenHints): Finding | undefined {
   if (machines.length > 0) return undefined;
   if (failures.size === 0 && error !== undefined)
     return createFinding(
@@ -200,7 +192,7 @@ function checkAnswers({ machines, failures }: ClusterStatusView, { error }: Toke
   );
 }
 
-function checkAttempts({ machines }: ClusterStatusView): Finding | undefined {
+function checkAttempts({ machines }: ClusterStatus): Finding | undefined {
   const attempts = listOpenAttempts(machines);
   for (const { name, driving } of machines) {
     if (driving === undefined) continue;
@@ -228,7 +220,7 @@ function checkAttempts({ machines }: ClusterStatusView): Finding | undefined {
   );
 }
 
-function checkSplit({ machines, clusterId }: ClusterStatusView): Finding | undefined {
+function checkSplit({ machines, clusterId }: ClusterStatus): Finding | undefined {
   const serving = machines.filter(({ member, data }) => isServing(member) && data !== undefined);
   if (serving.every(({ data }) => data?.clusterId === clusterId)) return undefined;
   const own = machines.filter(({ data }) => data?.state === "intact" && data.clusterId === clusterId);
@@ -248,7 +240,7 @@ function checkSplit({ machines, clusterId }: ClusterStatusView): Finding | undef
  * Finds the members that have less protection than the others. A member with intact data starts with any settings, so
  * only this finding reveals that it has weakened the cluster's security.
  */
-function findWeakMembers(view: ClusterStatusView): readonly Finding[] {
+function findWeakMembers(view: ClusterStatus): readonly Finding[] {
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);
   return members.flatMap(({ name, protection }) =>
     SIDES.flatMap((side) => {
@@ -281,10 +273,7 @@ const FAULTS: Readonly<Record<MachineFault["kind"], { readonly code: HealthCode;
 const NEEDS_MEMBER: readonly MachineFault["kind"][] = ["report", "backup", "space"];
 
 /** The findings about a machine that need its agent's own facts: former members, lost writes, faults and disks. */
-function checkMachineStatus(
-  machine: AnsweringMachine,
-  view: ClusterStatusView,
-): readonly (Cause | undefined)[] {
+function checkMachineStatus(machine: AnsweringMachine, view: ClusterStatus): readonly (Cause | undefined)[] {
   const isMember = findMembership(machine, view) !== undefined;
   const isSick = (isMember || machine.member !== undefined) && !isServing(machine.member);
   return [
@@ -305,7 +294,7 @@ function explainFault({ kind, problem, advice }: MachineFault): Cause {
 }
 
 /** Explains why a machine with data is not a member. */
-function checkFormerMember(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
+function checkFormerMember(machine: AnsweringMachine, view: ClusterStatus): Cause | undefined {
   const { data, lineage, member, activity } = machine;
   if (data === undefined) return undefined;
   if (data.state === "left")
@@ -332,7 +321,7 @@ function checkFormerMember(machine: AnsweringMachine, view: ClusterStatusView): 
   };
 }
 
-function checkLostWrites(machine: AnsweringMachine, { machines }: ClusterStatusView): readonly Cause[] {
+function checkLostWrites(machine: AnsweringMachine, { machines }: ClusterStatus): readonly Cause[] {
   const lost = listData(machine).filter(({ hasLostWrites }) => hasLostWrites);
   return lost.map((data) => {
     const command = `\`quorate recover --from ${nameSource({ machine, data }, machines)}\``;
@@ -368,7 +357,7 @@ const SWITCH_ON =
  * Checks each member's backups from its own status. The report is only needed to notice that the backups have stopped
  * after all machines were replaced, so a hostile service can hide nothing else.
  */
-function checkBackups(view: ClusterStatusView, { report }: TokenHints): readonly Finding[] {
+function checkBackups(view: ClusterStatus, { report }: TokenHints): readonly Finding[] {
   // The finding about the quorum already explains why there are no backups.
   if (view.serving === undefined) return [];
   const members = view.machines.filter((machine) => findMembership(machine, view) !== undefined);

@@ -6,7 +6,7 @@
 import { createFinding, type Finding, findCauses, type HealthCode } from "#wire/health/finding.ts";
 import { BOTH_JOIN_URLS, hasLeader, isServing, type SecretStatus } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
-import { type ClusterStatusView, findMembership } from "./cluster-status-view.ts";
+import { type ClusterStatus, findMembership } from "./cluster-status.ts";
 
 export interface Rotation {
   /** The first step that is not known to be complete. Only the operator can tell when step 2 is. */
@@ -37,7 +37,7 @@ const DONE =
  * @param own The command's secrets, the current one first.
  */
 export function assessRotation(
-  view: ClusterStatusView,
+  view: ClusterStatus,
   own: readonly SecretStatus[],
 ): { readonly rotation?: Rotation; readonly findings: readonly Finding[] } {
   const machines = view.machines.filter(({ data }) => data?.state !== "left");
@@ -57,7 +57,7 @@ export function assessRotation(
 
 function findSuccession(
   lists: readonly (readonly SecretStatus[])[],
-  { silent }: ClusterStatusView,
+  { silent }: ClusterStatus,
 ): Succession | undefined {
   const [current, previous] = lists.find(({ length }) => length > 1) ?? lists[0] ?? [];
   if (current === undefined) return undefined;
@@ -85,7 +85,7 @@ function classify([current, previous]: readonly SecretStatus[], { older, newer }
   return current?.id === older && previous?.id === newer ? "swapped" : "other";
 }
 
-function chooseStep(view: ClusterStatusView, holders: Holders, lacksBackup: boolean): Rotation {
+function chooseStep(view: ClusterStatus, holders: Holders, lacksBackup: boolean): Rotation {
   const behind = listNames(holders.old, holders.swapped, holders.other);
   const silent = view.silent.map(({ label }) => label);
   const hasBegunStep3 = holders.new !== undefined;
@@ -115,7 +115,7 @@ function chooseStep(view: ClusterStatusView, holders: Holders, lacksBackup: bool
  * Returns why no step is safe now, if there is a reason. A failure to report does not count, because whoever has the
  * old secret can cause one.
  */
-function findObstacle(view: ClusterStatusView, holders: Holders): string | undefined {
+function findObstacle(view: ClusterStatus, holders: Holders): string | undefined {
   const { machines, members, silent, serving } = view;
   if (silent.length > 0)
     return `this command has no answer from ${silent.map(({ label }) => label).join(", ")}`;

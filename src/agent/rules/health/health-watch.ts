@@ -3,7 +3,7 @@
  * docs/internals/health.md, "Reports", explains the rules.
  */
 
-import { countReportedVoters, type ObservedCluster, type ReportContent } from "#client/signed/next-report.ts";
+import { countReportedVoters, type ReportContent, type ReportFacts } from "#client/signed/next-report.ts";
 import { formatProblem, type Problem } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { judgeMember, type MemberEvidence } from "#wire/health/member-health.ts";
@@ -93,7 +93,7 @@ export class HealthWatch {
    * Checks the members' health if that is this member's job. The leader does it, and so does the author of the last
    * health report, because the leader may have no reporter.
    */
-  async observe(view: ObservedCluster, last: Findings | undefined): Promise<void> {
+  async observe(view: ReportFacts, last: Findings | undefined): Promise<void> {
     const { id } = this.#io;
     const { health } = last ?? {};
     if (!view.isOutage) this.#quorumAt = this.#now;
@@ -110,7 +110,7 @@ export class HealthWatch {
    * Returns an outage view with the members of the last report, if this member has lasting evidence that there is no
    * quorum.
    */
-  async detectOutage({ members }: Pick<ReportContent, "members">): Promise<ObservedCluster | undefined> {
+  async detectOutage({ members }: Pick<ReportContent, "members">): Promise<ReportFacts | undefined> {
     if (this.#now - this.#quorumAt < OUTAGE_MS) return undefined;
     const { id, clusterId } = this.#io;
     const { seen } = await this.#checkMembers(members, CHECK_MS);
@@ -156,7 +156,7 @@ export class HealthWatch {
   }
 
   /** Makes a fresh check, and returns the health fields of a report. */
-  async collectFindings(view: ObservedCluster, last: Findings): Promise<Findings> {
+  async collectFindings(view: ReportFacts, last: Findings): Promise<Findings> {
     this.#health = await this.#check(view, last, 1);
     // During an outage, repeat the last report's alarms. They cannot change without a quorum, and that report may be
     // the only record of them.
@@ -191,7 +191,7 @@ export class HealthWatch {
   }
 
   async #check(
-    { members, isOutage, leader, alarms = [] }: ObservedCluster,
+    { members, isOutage, leader, alarms = [] }: ReportFacts,
     last: Findings | undefined,
     maxAgeMs: number,
   ): Promise<Health> {

@@ -11,7 +11,7 @@ import { BOTH_JOIN_URLS, isServing, toMemberEvidence } from "../machine-status.t
 import { type AnsweringMachine, describeSilence, type SilentMember } from "../machine-survey.ts";
 import { sharesUrl } from "../membership/decide-join.ts";
 import { checkRoomForCopy } from "../space.ts";
-import { type ClusterStatusView, findMembership, type TokenHints } from "./cluster-status-view.ts";
+import { type ClusterStatus, findMembership, type TokenHints } from "./cluster-status.ts";
 
 export const SEE_LOG = "see the log of `quorate join` on that machine";
 export const CERTIFICATE_ADVICE =
@@ -22,7 +22,7 @@ export const OTHER_SECRET_ADVICE = `check the join URL here and on the machines;
 const FREE_BYTES_MIN = 1_000_000;
 const NO_ANSWER = { answers: false, hasFailed: false, serves: false, isAdvancing: false };
 
-export function toClusterFacts(view: ClusterStatusView, hints: TokenHints): ClusterFacts {
+export function toClusterFacts(view: ClusterStatus, hints: TokenHints): ClusterFacts {
   const { machines, members, clusterId, size, serving } = view;
   const { report, announcements = [] } = hints;
   const own = machines.filter(({ data }) => data?.clusterId === clusterId);
@@ -61,7 +61,7 @@ export function toMachineFacts(machine: AnsweringMachine): MachineFacts {
   };
 }
 
-function toMemberFacts(member: ReportedMember, view: ClusterStatusView): MemberFacts {
+function toMemberFacts(member: ReportedMember, view: ClusterStatus): MemberFacts {
   const { id, name, isLearner, peerUrls } = member;
   const listed = { id, name: name || id, isLearner };
   const silent = view.silent.find((each) => each.id === id);
@@ -104,7 +104,7 @@ function explainHidden(member: SilentMember): Cause | undefined {
 function describeAnswer(
   machine: AnsweringMachine,
   listed: ReportedMember,
-  view: ClusterStatusView,
+  view: ClusterStatus,
 ): Omit<MemberFacts, "id" | "isLearner"> {
   const { member, isDefragmenting, managesSpace } = machine;
   const { role, serves, fault } = member ?? {};
@@ -157,7 +157,7 @@ function explainFault({ problem = "it does not answer", advice = SEE_LOG }: Part
  * address, or by the voters that have not moved, because it can dial them. Members that have moved cannot reach each
  * other, so an election is only certain if each of them has a majority together with those that have not.
  */
-function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
+function checkAddress(machine: AnsweringMachine, view: ClusterStatus): Cause | undefined {
   if (view.serving !== undefined || view.members.some((member) => sharesUrl(machine, member)))
     return undefined;
   const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
@@ -174,7 +174,7 @@ function checkAddress(machine: AnsweringMachine, view: ClusterStatusView): Cause
   };
 }
 
-export function checkDamage(machine: AnsweringMachine, view: ClusterStatusView): Cause | undefined {
+export function checkDamage(machine: AnsweringMachine, view: ClusterStatus): Cause | undefined {
   const { data, lineage, activity } = machine;
   // After a recovery, the machine joins the new cluster by itself.
   if (data?.state !== "damaged" || isReplaced(lineage, data.clusterId) || activity.type === "frozen")
@@ -183,7 +183,7 @@ export function checkDamage(machine: AnsweringMachine, view: ClusterStatusView):
   return { code: "data_damaged", predicate, advice: adviseRejoin(view) };
 }
 
-export function adviseRejoin({ serving }: ClusterStatusView): string {
+export function adviseRejoin({ serving }: ClusterStatus): string {
   // Without a quorum, do not advise `--rejoin`, because this may be the best data that is left.
   return serving === undefined
     ? "keep the machine running until the cluster has a quorum again"

@@ -5,7 +5,7 @@ import { judgeMember, type MemberHealthWord } from "#wire/health/member-health.t
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isAtNewAddress } from "../choose-announcement.ts";
 import { isLearnerMachine, type MachineStatus, toMemberEvidence } from "../machine-status.ts";
-import { getOwnCluster } from "./cluster-status-view.ts";
+import { getOwnCluster } from "./cluster-status.ts";
 
 /** Anybody who reaches the status port can read the reason, so it quotes no path, URL or error. */
 export interface Readiness {
@@ -36,7 +36,7 @@ export function judgeOwnMember(machine: MachineStatus): MemberHealthWord {
 }
 
 /** Returns why the machine cannot serve clients, as a phrase that follows its name, or undefined if it can. */
-export function findServingObstacle(machine: MachineStatus): string | undefined {
+function findServingObstacle(machine: MachineStatus): string | undefined {
   const { activity, attempts, data, member, alarms = [] } = machine;
   if (activity.type === "stopping") return "is stopping";
   // The member may still be running, because a machine records an attempt before it stops its member.

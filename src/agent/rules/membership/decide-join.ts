@@ -9,7 +9,7 @@ import type { Registrant } from "#client/registration/rules.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { isReachable, type Observation } from "./liveness.ts";
+import { type AssessedSurvey, isReachable } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 import { getStallLimitMs } from "./watch-learner.ts";
 
@@ -36,7 +36,7 @@ export type JoinDecision = { readonly reason: string } & (
  * Chooses a newcomer's next step from one observation of the cluster.
  * @param isAddRejected Whether the cluster has just rejected this machine's addition because a member is down.
  */
-export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boolean): JoinDecision {
+export function decideJoin(self: Newcomer, seen: AssessedSurvey, isAddRejected: boolean): JoinDecision {
   const isAlive = ({ id }: ReportedMember): boolean => seen.liveness.get(id)?.type === "alive";
   const own = seen.members.filter((member) => member.name === self.name || sharesUrl(member, self));
   const full = self.isSpare ? "wait" : "full";
@@ -84,7 +84,7 @@ export function decideJoin(self: Newcomer, seen: Observation, isAddRejected: boo
  * Describes a live member that has this machine's name or peer URL. etcd publishes its name at each start, so if a copy
  * of a member's disk has run here, the original is now listed under this machine's name.
  */
-function describeDuplicate(duplicate: ReportedMember, self: Newcomer, seen: Observation): string {
+function describeDuplicate(duplicate: ReportedMember, self: Newcomer, seen: AssessedSurvey): string {
   const member = describeLiveness(duplicate, seen);
   if (sharesUrl(duplicate, self)) return `${member}; it has this machine's peer URL`;
   return `${member}; it has this machine's name, so choose another --name, or restart the member at ${duplicate.peerUrls.join(",")} if a copy of its disk has run here`;
@@ -94,7 +94,7 @@ function describeDuplicate(duplicate: ReportedMember, self: Newcomer, seen: Obse
  * Decides whether to promote a learner or to wait. Any machine may promote the learner that the join record names, in
  * case the learner's own machine fails to.
  */
-export function decidePromotion(member: ReportedMember, seen: Observation): JoinDecision {
+export function decidePromotion(member: ReportedMember, seen: AssessedSurvey): JoinDecision {
   const { record, answering, learner } = seen;
   const label = `learner ${formatMemberLabel(member)}`;
   if (findJoiningLearner({ members: [member], record }) === undefined)
@@ -132,7 +132,7 @@ export function findJoiningLearner({
  * restarting all the time, and would occupy the only learner slot forever.
  */
 export function decideStalledRemoval(
-  seen: Observation,
+  seen: AssessedSurvey,
   replaceAfterMs: number,
 ): (JoinDecision & { readonly member: ReportedMember }) | undefined {
   const { learner } = seen;
@@ -144,7 +144,7 @@ export function decideStalledRemoval(
   return { type: "remove", member, reason };
 }
 
-function decideDeadRemoval(member: ReportedMember, self: Newcomer, seen: Observation): JoinDecision {
+function decideDeadRemoval(member: ReportedMember, self: Newcomer, seen: AssessedSurvey): JoinDecision {
   // A learner with our address is left over from our own earlier attempt. It has no vote, so there is no need to wait.
   const neededMs = member.isLearner && sharesUrl(member, self) ? 0 : self.replaceAfterMs;
   const reason = describeLiveness(member, seen);
@@ -159,7 +159,7 @@ function decideDeadRemoval(member: ReportedMember, self: Newcomer, seen: Observa
 }
 
 /** Returns how long the member has been silent or has kept exiting, or -1 if it does neither. */
-function getSilenceMs({ id }: ReportedMember, { liveness, startMs }: Observation): number {
+function getSilenceMs({ id }: ReportedMember, { liveness, startMs }: AssessedSurvey): number {
   const state = liveness.get(id);
   return state?.type === "silent" || state?.type === "failed" ? Math.max(0, startMs - state.sinceMs) : -1;
 }
@@ -168,7 +168,7 @@ function getSilenceMs({ id }: ReportedMember, { liveness, startMs }: Observation
  * Sorts the member that has been silent longest first. Members that died before the observation began are ordered by
  * the number of failed sends to them.
  */
-function compareAbsence(a: ReportedMember, b: ReportedMember, seen: Observation): number {
+function compareAbsence(a: ReportedMember, b: ReportedMember, seen: AssessedSurvey): number {
   const countFailures = ({ id }: ReportedMember): number =>
     [...seen.traffic.values()].reduce((sum, { sendFailures }) => sum + (sendFailures.get(id) ?? 0), 0);
   return (
@@ -179,7 +179,7 @@ function compareAbsence(a: ReportedMember, b: ReportedMember, seen: Observation)
 }
 
 /** Returns a sentence about a member's liveness, such as `member infra1 (8e9e05c52164694d) answers this machine`. */
-export function describeLiveness(member: ReportedMember, seen: Observation): string {
+export function describeLiveness(member: ReportedMember, seen: AssessedSurvey): string {
   const label = `${member.isLearner ? "learner" : "member"} ${formatMemberLabel(member)}`;
   const state = seen.liveness.get(member.id);
   if (state?.type === "failed") return `${label} keeps exiting, as its agent says`;

@@ -4,14 +4,10 @@ import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { findJoiningLearner, formatMemberLabel, listVoters } from "./decide-join.ts";
-import type { JoinRecord } from "./join-record.ts";
+import { type Survey } from "./survey.ts";
 
-/** A cluster, as its leader describes it after a linearizable read. */
-export interface Roster {
-  readonly members: readonly ReportedMember[];
-  readonly record: JoinRecord | undefined;
-  /** Describes an alarm that blocks writes, and how to clear it. */
-  readonly alarm?: string | undefined;
+/** The survey that an operator's command can make with the client URLs alone, through the leader. */
+export interface LeaderSurvey extends Pick<Survey, "members" | "record" | "alarm"> {
   readonly leaderId: string;
   /** The members that answered this machine. A voter must have answered a linearizable read. */
   readonly healthy: ReadonlySet<string>;
@@ -43,7 +39,7 @@ export type LeaveDecision =
  * @param isUrgent Set if the machine is about to stop. It skips the steps that only avoid a disruption, but never the
  * wait for missing copies of the data.
  */
-export function decideLeave(goal: LeaveGoal, seen: Roster, isUrgent: boolean): LeaveDecision {
+export function decideLeave(goal: LeaveGoal, seen: LeaderSurvey, isUrgent: boolean): LeaveDecision {
   const member =
     "id" in goal ? seen.members.find(({ id }) => id === goal.id) : findSurplusMember(goal.size, seen);
   if (member === undefined) return { type: "done" };
@@ -77,7 +73,7 @@ export function decideLeave(goal: LeaveGoal, seen: Roster, isUrgent: boolean): L
 function holdForCopies(
   member: ReportedMember,
   wantedSize: MemberRemovalGoal["wantedSize"],
-  seen: Roster,
+  seen: LeaderSurvey,
 ): LeaveDecision | undefined {
   if (wantedSize === undefined) return undefined;
   const voters = listVoters(seen);
@@ -114,7 +110,7 @@ function holdForCopies(
  * Picks the member that a shrink removes next: a joining learner, then an unhealthy member, and then the member whose
  * name sorts last, as a StatefulSet does.
  */
-function findSurplusMember(size: number, seen: Roster): ReportedMember | undefined {
+function findSurplusMember(size: number, seen: LeaderSurvey): ReportedMember | undefined {
   const voters = listVoters(seen);
   const learner = findJoiningLearner(seen);
   if (voters.length >= size && learner !== undefined) return learner;

@@ -5,7 +5,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { Descriptor, ReportedMember } from "#wire/signed/messages.ts";
 import { decideJoin, formatMemberLabel, type Newcomer, sharesUrl } from "./decide-join.ts";
-import { isReachable, type Observation } from "./liveness.ts";
+import { type AssessedSurvey, isReachable } from "./liveness.ts";
 
 export type OwnData =
   | { readonly type: "member"; readonly clusterId: string; readonly nodeId: string }
@@ -40,7 +40,7 @@ const CHECK_SETTINGS = "check --data-dir and the join URL";
  * @param seen A survey of the token's cluster, which proves that it has a quorum without this machine. Undefined if no
  * survey succeeded.
  */
-export function decideRestart(self: ReturningMachine, seen: Observation | undefined): RestartDecision {
+export function decideRestart(self: ReturningMachine, seen: AssessedSurvey | undefined): RestartDecision {
   const { data } = self;
   const rejoinOrReject = (code: ErrorCode, problem: string, advice = REJOIN) =>
     self.rejoin

@@ -19,13 +19,10 @@ export type Liveness =
   /** The voter does not run, and its agent has seen it exit again and again, and never serve, since `sinceMs`. */
   | { readonly type: "failed"; readonly sinceMs: number };
 
-/** The times come from this machine's monotonic clock. */
-export interface TimedSurvey extends Survey {
+/** A survey, with what follows from it and from the earlier ones. The times come from this machine's monotonic clock. */
+export interface AssessedSurvey extends Survey {
   readonly startMs: number;
   readonly endMs: number;
-}
-
-export interface Observation extends TimedSurvey {
   /** The end of the first of these consecutive surveys. The cluster has had a quorum since then. */
   readonly quorumSinceMs: number;
   /** Has an entry for every member. */
@@ -44,9 +41,12 @@ const QUIET_MS_MIN = 5000;
 
 /**
  * Adds each member's liveness to a survey.
- * @param previous The last observation. Undefined at first, and after a survey that failed.
+ * @param previous The last survey. Undefined at first, and after a survey that failed.
  */
-export function toObservation(previous: Observation | undefined, survey: TimedSurvey): Observation {
+export function assessSurvey(
+  previous: AssessedSurvey | undefined,
+  survey: Survey & Pick<AssessedSurvey, "startMs" | "endMs">,
+): AssessedSurvey {
   const recent =
     previous !== undefined && survey.endMs - previous.startMs <= GAP_MAX_MS ? previous : undefined;
   const quorumSinceMs = recent?.quorumSinceMs ?? survey.endMs;
@@ -62,15 +62,15 @@ export function isReachable(id: string, { answering, listening }: Survey): boole
 }
 
 /** Whether more surveys are needed to tell if a member whose ports answer hangs. That takes a few seconds at most. */
-export function hasUnheardMember({ liveness }: Observation): boolean {
+export function hasUnheardMember({ liveness }: AssessedSurvey): boolean {
   return [...liveness.values()].some(({ type, sinceMs }) => type === "alive" && sinceMs !== undefined);
 }
 
 /** Returns undefined unless the voter keeps exiting. Such a voter may talk to the leader each time before it does. */
 function assessFailure(
   voter: ReportedMember,
-  before: Observation | undefined,
-  now: Omit<Observation, "liveness">,
+  before: AssessedSurvey | undefined,
+  now: Omit<AssessedSurvey, "liveness">,
 ): Liveness | undefined {
   const { member, failure } = now.agents?.get(voter.id) ?? {};
   if (voter.isLearner || failure === undefined || failure.attempts < 2 || isServing(member)) return undefined;
@@ -85,7 +85,11 @@ function assessFailure(
   return { type: "failed", sinceMs: Math.max(now.endMs - failure.forMs, now.quorumSinceMs) };
 }
 
-function assessSilence(id: string, before: Observation | undefined, now: TimedSurvey): Liveness {
+function assessSilence(
+  id: string,
+  before: AssessedSurvey | undefined,
+  now: Omit<AssessedSurvey, "liveness">,
+): Liveness {
   const reason = now.answering.has(id)
     ? "answers this machine"
     : "accepts connections, so it is slow or paused";

@@ -1,4 +1,4 @@
-/** One observation of a running cluster, and the operations that a joining machine performs on it. Pure. */
+/** One survey of a running cluster, and the operations that a joining machine performs on it. Pure. */
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import type { ClusterVersions } from "./check-version.ts";

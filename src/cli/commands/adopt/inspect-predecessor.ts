@@ -1,7 +1,7 @@
 /** Finds the cluster whose secret is to be replaced, and what its new token inherits. */
 import { readHints } from "#agent/api/find-machines.ts";
 import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
-import { buildClusterStatusView } from "#agent/rules/health/cluster-status-view.ts";
+import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import { decideTakeover } from "#agent/rules/lineage.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import type { Predecessor } from "#agent/token/adopt-cluster.ts";
@@ -66,7 +66,7 @@ export async function inspectPredecessor(
 async function queryAgents(values: AdoptValues): Promise<Inspection> {
   const { signal } = new AbortController();
   const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
-  const { serving, size } = buildClusterStatusView(survey, hints);
+  const { serving, size } = toClusterStatus(survey, hints);
   const { findings, rotation } = assessCluster(survey, hints);
   const cluster = serving?.member?.cluster;
   if (cluster === undefined || findings.some(({ code }) => code === "split")) {

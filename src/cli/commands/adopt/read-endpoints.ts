@@ -4,7 +4,7 @@ import { findLocalAgent } from "#agent/api/local-agent.ts";
 import { openMemberAccess } from "#agent/api/operator-access.ts";
 import { openClientAccess } from "#agent/member/cluster-access.ts";
 import { readCluster } from "#agent/member/read-cluster.ts";
-import type { ObservedCluster } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { type ConnectionOptions, MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -16,7 +16,7 @@ import type { AdoptValues } from "./adopt-flags.ts";
  * @param key Supplies the certificates that the flags leave out.
  * @throws RefusedError other_cluster, or the errors of `readCluster` and `openClientAccess`.
  */
-export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promise<ObservedCluster> {
+export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promise<ReportFacts> {
   const { endpoints, cacert, cert, dataDir } = values;
   // The operator has named these members, so a password may go to them.
   const credentials = { ...values, insecureTransport: true };
@@ -24,7 +24,7 @@ export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promis
     key === undefined
       ? openClientAccess(credentials)
       : await openMemberAccess(key, credentials, findLocalAgent(key, dataDir));
-  const read = (endpoint: string): Promise<ObservedCluster> => {
+  const read = (endpoint: string): Promise<ReportFacts> => {
     if (/^(?:https?|unixs?):/.test(endpoint)) return readUrl(endpoint, access);
     // As with etcdctl, an endpoint without a scheme uses TLS if there is a certificate.
     if (cacert !== "" || cert !== "") return readUrl(`https://${endpoint}`, access);
@@ -43,7 +43,7 @@ export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promis
 }
 
 /** Tries https and then http, because a join URL does not say whether its cluster uses TLS. */
-async function readEitherScheme(address: string, access: ConnectionOptions): Promise<ObservedCluster> {
+async function readEitherScheme(address: string, access: ConnectionOptions): Promise<ReportFacts> {
   const problems: string[] = [];
   for (const scheme of ["https", "http"]) {
     try {
@@ -58,7 +58,7 @@ async function readEitherScheme(address: string, access: ConnectionOptions): Pro
   });
 }
 
-function readUrl(url: string, access: ConnectionOptions): Promise<ObservedCluster> {
+function readUrl(url: string, access: ConnectionOptions): Promise<ReportFacts> {
   const connection = new MemberConnection(url, access);
   return readCluster(connection).finally(() => connection.close());
 }

@@ -69,7 +69,7 @@ async function shrink(removal: Removal, size: number): Promise<void> {
   const { removeMembers } = await import("#agent/membership/remove-members.ts");
   await removeMembers(removal, async (departure) => {
     // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
-    await departure.readRoster();
+    await departure.surveyLeader();
     await resizeToken(removal.token, size, true);
     await departure.shrink(size);
   });

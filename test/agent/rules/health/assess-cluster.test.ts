@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
-import type { TokenHints } from "#agent/rules/health/cluster-status-view.ts";
+import type { TokenHints } from "#agent/rules/health/cluster-status.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { DataStatus, MemberStatus } from "#agent/rules/machine-status.ts";
 import type { AnsweringMachine, ConnectionFailure, PeerProbeResult } from "#agent/rules/machine-survey.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { listClientUrls } from "#agent/api/locate-cluster.ts";
-import { chooseCluster } from "#agent/rules/health/cluster-status-view.ts";
+import { chooseCluster } from "#agent/rules/health/cluster-status.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { makeMember, makeRecovered, makeSurvivor } from "../builders.ts";
 

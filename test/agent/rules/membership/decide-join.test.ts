@@ -2,14 +2,11 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decideJoin, listVoters, type Newcomer, sharesUrl } from "#agent/rules/membership/decide-join.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
-import {
-  type Liveness,
-  type Observation,
-  type TimedSurvey,
-  toObservation,
-} from "#agent/rules/membership/liveness.ts";
+import { type AssessedSurvey, assessSurvey, type Liveness } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+
+type TimedSurvey = Parameters<typeof assessSurvey>[1];
 
 const AFTER_MS = 2000;
 const ALIVE: Liveness = { type: "alive", reason: "answers" };
@@ -40,7 +37,7 @@ const newcomer = (changes: Partial<Newcomer> = {}): Newcomer => ({
   ...changes,
 });
 
-function observation(states: readonly Liveness[], learner = -1): Observation {
+function observation(states: readonly Liveness[], learner = -1): AssessedSurvey {
   const members = states.map((_, at) => member(at, at === learner));
   return {
     members,
@@ -57,7 +54,7 @@ function observation(states: readonly Liveness[], learner = -1): Observation {
   };
 }
 
-function describeDecision(self: Newcomer, seen: Observation, isAddRejected = false): string {
+function describeDecision(self: Newcomer, seen: AssessedSurvey, isAddRejected = false): string {
   const decision = decideJoin(self, seen, isAddRejected);
   return "member" in decision ? `${decision.type} ${decision.member.name}` : decision.type;
 }
@@ -207,7 +204,7 @@ test("any sign of life or gap in the evidence restarts the silence period, on an
           [...history, last, ...Array.from({ length: seconds }, () => undefined)],
           clockMs,
         );
-        const seen = all.reduce<Observation | undefined>(toObservation, undefined);
+        const seen = all.reduce<AssessedSurvey | undefined>(assessSurvey, undefined);
         return seen && describeDecision(newcomer(), seen);
       };
       expect([after(0), after(1)]).not.toContain("remove m0");
@@ -252,7 +249,7 @@ test.for([
     sendFailures: new Map(),
   };
   const survey = { ...observation([ALIVE, ALIVE, ALIVE, UNKNOWN]), traffic: new Map([["0", leader]]) };
-  expect(toObservation(toObservation(undefined, survey), survey).liveness.get("3")?.type).toBe(expected);
+  expect(assessSurvey(assessSurvey(undefined, survey), survey).liveness.get("3")?.type).toBe(expected);
 });
 
 test("an error that is no alarm blocks nothing", () => {

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
-import { decideLeave, type LeaveGoal, type Roster } from "#agent/rules/membership/decide-leave.ts";
+import { decideLeave, type LeaderSurvey, type LeaveGoal } from "#agent/rules/membership/decide-leave.ts";
 import { withLeft } from "#agent/rules/membership/join-record.ts";
 
 /** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner, `!` unhealthy joining learner and `?` other learner. */
-function parseRoster(text: string): Roster {
+function parseSurvey(text: string): LeaderSurvey {
   const words = text.split(" ");
   const members = words.map((word, at) => ({
     id: String(at + 1),
@@ -23,7 +23,7 @@ function parseRoster(text: string): Roster {
 }
 
 function decide(goal: LeaveGoal, members: string, isUrgent = false): string {
-  const decision = decideLeave(goal, parseRoster(members), isUrgent);
+  const decision = decideLeave(goal, parseSurvey(members), isUrgent);
   return `${decision.type} ${"member" in decision ? decision.member.name : "reason" in decision ? decision.reason : ""}`;
 }
 
@@ -64,16 +64,16 @@ test.for([
 );
 
 test("a member still leaves after the learner that was in its way, and only the member is recorded as having left", async () => {
-  let roster = parseRoster("a b* c!");
+  let survey = parseSurvey("a b* c!");
   const marked: string[] = [];
   const cluster: ShrinkingCluster = {
-    readRoster: () => Promise.resolve(roster),
+    surveyLeader: () => Promise.resolve(survey),
     tryLock: () => Promise.resolve({ write: () => Promise.resolve(), release: () => Promise.resolve() }),
     moveLeader: () => Promise.resolve(),
     markLeft: ({ id }) => Promise.resolve(void marked.push(id)),
     isMarkedLeft: () => Promise.resolve(false),
     remove: (id) => {
-      roster = { ...roster, members: roster.members.filter((member) => member.id !== id) };
+      survey = { ...survey, members: survey.members.filter((member) => member.id !== id) };
       return Promise.resolve();
     },
   };
@@ -82,7 +82,7 @@ test("a member still leaves after the learner that was in its way, and only the 
     name: "a",
     readSize: undefined,
   });
-  expect(roster.members.map(({ name }) => name)).toEqual(["b"]);
+  expect(survey.members.map(({ name }) => name)).toEqual(["b"]);
   expect(marked).toEqual(["1"]);
 });
 
@@ -98,13 +98,13 @@ test.for([
 });
 
 test("an alarm delays a removal, but not the repetition of a finished one", () => {
-  const seen = { ...parseRoster("a b* c"), alarm: "NOSPACE" };
+  const seen = { ...parseSurvey("a b* c"), alarm: "NOSPACE" };
   expect(decideLeave({ id: "1" }, seen, true)).toEqual({ type: "wait", reason: "NOSPACE" });
   expect(decideLeave({ id: "9" }, seen, true)).toEqual({ type: "done" });
 });
 
 test("a name that two members have removes neither", async () => {
-  const cluster = { readRoster: () => Promise.resolve(parseRoster("a a b*")) } as ShrinkingCluster;
+  const cluster = { surveyLeader: () => Promise.resolve(parseSurvey("a a b*")) } as ShrinkingCluster;
   const events = { onWait: () => {}, onLeaderMoved: () => {}, onRemoved: () => {} };
   const departure = new Departure(cluster, { now: () => 0, sleep: () => Promise.resolve() }, events, 0);
   await expect(departure.leave({ name: "a", readSize: undefined })).rejects.toThrow(
@@ -123,7 +123,7 @@ test("the leadership goes to the first healthy member by name", () => {
 });
 
 test("a learner without a join record does not delay a removal", () => {
-  expect(decideLeave({ id: "1" }, { ...parseRoster("a b* c+"), record: undefined }, false).type).toBe(
+  expect(decideLeave({ id: "1" }, { ...parseSurvey("a b* c+"), record: undefined }, false).type).toBe(
     "remove",
   );
 });
@@ -151,7 +151,7 @@ test.for([
 
 test("a cluster that was grown by hand keeps the size in its record", () => {
   const record = { step: "done", name: "", peerUrls: [], voters: 5 } as const;
-  expect(decideLeave({ id: "1", wantedSize: 3 }, { ...parseRoster("a b* c d"), record }, false).type).toBe(
+  expect(decideLeave({ id: "1", wantedSize: 3 }, { ...parseSurvey("a b* c d"), record }, false).type).toBe(
     "hold",
   );
 });
@@ -161,7 +161,7 @@ test.for([
   ["a b* c-", false],
   ["a*", false],
 ] as const)("a removal from %s advises --force only if that would work", ([members, works]) => {
-  const decision = decideLeave({ id: "1", wantedSize: 3 }, parseRoster(members), false);
+  const decision = decideLeave({ id: "1", wantedSize: 3 }, parseSurvey(members), false);
   expect("advice" in decision && decision.advice.includes("--force")).toBe(works);
   expect(decide({ id: "1" }, members).startsWith("reject")).toBe(!works);
 });

@@ -8,7 +8,7 @@ import {
   type ReturningMachine,
   rejectIfUnused,
 } from "#agent/rules/membership/decide-restart.ts";
-import { toObservation } from "#agent/rules/membership/liveness.ts";
+import { assessSurvey } from "#agent/rules/membership/liveness.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const member = (id: number, url = `http://m${id}:2380`): ReportedMember => ({
@@ -30,7 +30,7 @@ function seen(members: readonly ReportedMember[], answering: readonly string[] =
     traffic: new Map(),
     hasLearners: true,
   };
-  return toObservation(undefined, { ...survey, answering: new Set(answering), startMs: 0, endMs: 0 });
+  return assessSurvey(undefined, { ...survey, answering: new Set(answering), startMs: 0, endMs: 0 });
 }
 
 test.for<

@@ -1,7 +1,9 @@
 import { expect, it } from "vitest";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import { type Observation, type TimedSurvey, toObservation } from "#agent/rules/membership/liveness.ts";
+import { type AssessedSurvey, assessSurvey } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
+
+type TimedSurvey = Parameters<typeof assessSurvey>[1];
 
 const MEMBERS = ["1", "2", "3", "4"].map((id) => ({
   id,
@@ -60,7 +62,7 @@ function assess(changes: readonly Changes[]) {
     ...count(["1"]),
     ...more,
   }));
-  return surveys.reduce<Observation | undefined>(toObservation, undefined)?.liveness.get("3");
+  return surveys.reduce<AssessedSurvey | undefined>(assessSurvey, undefined)?.liveness.get("3");
 }
 
 it.for<[string, Changes[], object]>([

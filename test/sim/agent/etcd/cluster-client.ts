@@ -4,7 +4,7 @@ import type { ClusterLocation, OpenCluster } from "#agent/machine.ts";
 import type { ShrinkingCluster } from "#agent/membership/departure.ts";
 import { LOCK_TTL_SECONDS } from "#agent/membership/replacement.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import type { Roster } from "#agent/rules/membership/decide-leave.ts";
+import type { LeaderSurvey } from "#agent/rules/membership/decide-leave.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/membership/survey.ts";
@@ -78,7 +78,7 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     });
   }
 
-  readRoster(): Promise<Roster> {
+  surveyLeader(): Promise<LeaderSurvey> {
     const { world, place } = this.#process;
     return this.#call((leader) => {
       this.#surveyTruth = recordSurveyTruth(this.#process, leader);

@@ -25,7 +25,8 @@ export interface TokenHints {
   readonly error?: Error | undefined;
 }
 
-export interface ClusterStatusView extends MachineSurvey {
+/** A survey of the machines, with what it says about their cluster. */
+export interface ClusterStatus extends MachineSurvey {
   readonly clusterId: string | undefined;
   readonly members: readonly ReportedMember[];
   readonly silent: readonly SilentMember[];
@@ -34,10 +35,7 @@ export interface ClusterStatusView extends MachineSurvey {
   readonly serving: AnsweringMachine | undefined;
 }
 
-export function buildClusterStatusView(
-  survey: MachineSurvey,
-  { report, size }: TokenHints,
-): ClusterStatusView {
+export function toClusterStatus(survey: MachineSurvey, { report, size }: TokenHints): ClusterStatus {
   const machines = survey.machines.toSorted(compareKnowledge);
   const lists = [...machines.map(getOwnCluster), ...machines.map(({ lineage }) => lineage), report];
   const cluster = lists.find(
@@ -71,7 +69,7 @@ export function getOwnCluster({ member, data }: MachineStatus): ClusterMembers |
 /** Returns the member whose data this machine has, if the cluster lists it. */
 export function findMembership(
   { data }: MachineStatus,
-  { clusterId, members }: ClusterStatusView,
+  { clusterId, members }: ClusterStatus,
 ): ReportedMember | undefined {
   return members.find(({ id }) => id === data?.memberId && clusterId === data.clusterId);
 }

@@ -43,8 +43,8 @@ test.for([...ETCDS, ["quorate", quorateNode] as const])(
       openOperatorAccess(readEtcdctlCredentials({})),
     );
     lab.onClose(() => cluster.close());
-    expect((await cluster.readRoster()).healthy.size).toBe(2);
+    expect((await cluster.surveyLeader()).healthy.size).toBe(2);
     await learner.program.stop("SIGKILL");
-    expect((await cluster.readRoster()).healthy.size).toBe(1);
+    expect((await cluster.surveyLeader()).healthy.size).toBe(1);
   },
 );
