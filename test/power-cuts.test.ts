@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import workerThreads from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readDatabases } from "#etcd/data-dir/read-databases.ts";
+import { readDatabases } from "#etcd/data-dir/has-member-data.ts";
 import { getGenerationPath } from "#etcd/storage/generations.ts";
 import { convertBbolt } from "#etcd/storage/import-bbolt.ts";
 import { openBackend } from "#etcd/storage/open-backend.ts";

@@ -1,10 +1,14 @@
-/** Holds the requests that arrive before their handler is ready. etcd leaves them in the kernel's accept queue. */
+/**
+ * Holds the requests and connections that arrive before their handler is ready. etcd leaves them in the kernel's accept
+ * queue.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 
 export type RequestHandler = (incoming: IncomingMessage, outgoing: ServerResponse) => void;
 
 /** The limit on held requests. Any more get a 503 at once. */
-const HELD_MAX = 1024;
+const REQUESTS_MAX = 1024;
 
 const respondNotStarted: RequestHandler = (_incoming, outgoing) => {
   outgoing.writeHead(503, { "Content-Type": "text/plain", Connection: "close" }).end("not started\n");
@@ -17,7 +21,7 @@ export class HeldRequests {
   readonly onRequest: RequestHandler = (incoming, outgoing) => {
     if (this.#handler !== undefined) {
       this.#handler(incoming, outgoing);
-    } else if (this.#held.size >= HELD_MAX) {
+    } else if (this.#held.size >= REQUESTS_MAX) {
       respondNotStarted(incoming, outgoing);
     } else {
       this.#held.set(outgoing, incoming);
@@ -43,3 +47,44 @@ export class HeldRequests {
     if (this.#handler === undefined) this.release(respondNotStarted);
   }
 }
+
+/** The limit on held connections. Any more are closed at once. */
+const CONNECTIONS_MAX = 1024;
+
+/** Holds the HTTP/2 connections that arrive before the gRPC server is ready. */
+export class HeldConnections {
+  readonly #held = new Set<Socket>();
+  #serve: ((socket: Socket) => void) | undefined;
+
+  readonly onHttp2 = (socket: Socket): void => {
+    if (this.#serve !== undefined) {
+      this.#serve(socket);
+    } else if (this.#held.size >= CONNECTIONS_MAX) {
+      socket.destroy();
+    } else {
+      this.#held.add(socket);
+      socket.once("close", () => this.#held.delete(socket));
+      socket.once("error", ignoreError);
+    }
+  };
+
+  /** Passes the held connections, and all later ones, to `serve`. */
+  release(serve: (socket: Socket) => void): void {
+    this.#serve = serve;
+    for (const socket of this.#held) {
+      socket.removeListener("error", ignoreError);
+      serve(socket);
+    }
+    this.#held.clear();
+  }
+
+  /** Closes the held connections and all later ones, unless `release` was called. */
+  close(): void {
+    this.#serve ??= (socket) => socket.destroy();
+    for (const socket of this.#held) socket.destroy();
+    this.#held.clear();
+  }
+}
+
+/** A "close" event follows every error. */
+function ignoreError(): void {}

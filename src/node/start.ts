@@ -2,7 +2,6 @@
  * Starts a member's listeners, bootstrap, node and APIs, and closes them in order.
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
-
 import { Registry } from "@prometheus-io/client";
 import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
@@ -17,7 +16,8 @@ import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { createFallback } from "#wire/grpc/bridge.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
+import { restrictToDomain } from "#wire/pki/client-tls.ts";
+import type { ClientTls, TlsSide } from "#wire/pki/tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Listener } from "#wire/server/listener.ts";
 import { LazyUi } from "./api/ui/lazy-ui.ts";
@@ -27,8 +27,7 @@ import { GRPC_OVERHEAD_BYTES } from "./api/v3/context.ts";
 import { Gateway } from "./api/v3/gateway/gateway.ts";
 import { type Bootstrap, bootstrap } from "./bootstrap/bootstrap.ts";
 import type { ClusterClient } from "./bootstrap/cluster-client.ts";
-import { HeldConnections } from "./held-connections.ts";
-import { HeldRequests } from "./held-requests.ts";
+import { HeldConnections, HeldRequests } from "./held-requests.ts";
 import type { StopReason } from "./member/engine.ts";
 import {
   openClientListeners,
@@ -41,7 +40,6 @@ import { hasNoCertificate, openTlsSide } from "./member/node-tls.ts";
 import { type RunningNode, startNode } from "./member/start.ts";
 import type { NodeLog } from "./node-log.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "./peer/cluster-http.ts";
-import { withDiscoveryDomain } from "./with-discovery-domain.ts";
 
 /** The time that client requests in flight get to finish at shutdown. */
 const CLIENTS_DEADLINE_MS = 5000;
@@ -412,4 +410,17 @@ function waitUntilReadyOrEnded(node: RunningNode, signal: AbortSignal): Promise<
 
 function toUrlTexts(urls: readonly { readonly text: string }[]): readonly string[] {
   return urls.map(({ text }) => text);
+}
+
+/**
+ * Without a trusted CA file, a peer's certificate must be valid for the `--discovery-srv` domain, as in etcd, or for a
+ * host inside that domain. The system's CAs vouch for anybody's own host, which a forged SRV record could name. Source:
+ * etcd `server/embed/config.go` (PeerURLsMapAndToken).
+ */
+export function withDiscoveryDomain(
+  options: ClientTls["options"],
+  { discoverySrv: domain, peerTls }: Pick<NodeConfig, "discoverySrv" | "peerTls">,
+): ClientTls["options"] {
+  if (domain === "" || peerTls.trustedCaFile !== "") return options;
+  return restrictToDomain(domain, { options }).options;
 }

@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { expect, test } from "vitest";
-import { HeldConnections } from "#node/held-connections.ts";
+import { HeldConnections } from "#node/held-requests.ts";
 
 test("held connections are released in order, and later ones go straight to the handler", () => {
   const held = new HeldConnections();

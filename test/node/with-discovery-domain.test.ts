@@ -2,7 +2,7 @@ import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { withDiscoveryDomain } from "#node/with-discovery-domain.ts";
+import { withDiscoveryDomain } from "#node/start.ts";
 
 /** Fakes a certificate for these names, with only the field that the check reads. */
 const fakeCertificate = (...names: string[]): PeerCertificate =>

@@ -6,8 +6,8 @@
  * Unlike in etcd, an active alarm does not disable the permission checks.
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
-
 import { unreachable } from "#lib/assert.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
 import {
@@ -16,14 +16,18 @@ import {
   type AlarmRequest,
   type AlarmResponse,
   AlarmType,
+  decodeAlarmMember,
+  encodeAlarmMember,
+  type PutRequest,
   RESPONSE_HEADER,
+  type RequestOp,
   type ResponseHeader,
   type TxnRequest,
 } from "#wire/proto/gen/rpc.ts";
 import { catchRpcError, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Response } from "#wire/proto/v3-requests.ts";
+import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
+import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { Backend } from "../storage/backend.ts";
-import { Alarms } from "./alarms.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type AuthCaller, NOBODY } from "./auth/caller.ts";
 import {
@@ -37,7 +41,6 @@ import type { Milliseconds } from "./lease/lease.ts";
 import { Lessor, type LessorOptions } from "./lease/lessor.ts";
 import { KeySpace } from "./mvcc/key-space.ts";
 import { checkApplied, checkReads, checkWholeTxn } from "./permissions.ts";
-import { estimateQuotaCost } from "./quota.ts";
 
 export interface V3Options {
   readonly leases: LessorOptions;
@@ -300,3 +303,94 @@ export class V3Machine {
 }
 
 const respondWith = (response: V3Response): V3Outcome => ({ type: "responded", response });
+
+/**
+ * The replicated alarms of all members (NOSPACE and CORRUPT), stored in the bucket `alarm`. Source: etcd
+ * `server/etcdserver/api/v3alarm/alarms.go`.
+ */
+export class Alarms {
+  readonly #backend: Backend;
+  /** Active alarms by their key in the bucket. */
+  readonly #active = new Map<string, AlarmMember>();
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+    for (const [key] of backend.entries("alarm")) this.#active.set(key, decodeAlarmMember(encodeLatin1(key)));
+  }
+
+  /** Whether any member has this alarm. */
+  isActive(alarm: AlarmType): boolean {
+    for (const member of this.#active.values()) if (member.alarm === alarm) return true;
+    return false;
+  }
+
+  /** Lists alarms sorted by type, then by member. @param alarm `none` selects all types. */
+  get(alarm: AlarmType): readonly AlarmMember[] {
+    return [...this.#active.values()]
+      .filter((member) => alarm === AlarmType.none || member.alarm === alarm)
+      .toSorted(compareAlarms);
+  }
+
+  /**
+   * Raises an alarm, unless it is already active. Returns undefined for an unknown alarm type, which would crash etcd.
+   */
+  activate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
+    if (alarm !== AlarmType.nospace && alarm !== AlarmType.corrupt) return undefined;
+    const member = { memberId, alarm };
+    const key = toAlarmKey(member);
+    if (!this.#active.has(key)) {
+      this.#active.set(key, member);
+      this.#backend.put("alarm", key, EMPTY_BYTES);
+    }
+    return member;
+  }
+
+  /** Clears an alarm. Returns undefined if the member did not have it. */
+  deactivate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
+    const key = toAlarmKey({ memberId, alarm });
+    const member = this.#active.get(key);
+    if (member === undefined) return undefined;
+    this.#active.delete(key);
+    this.#backend.delete("alarm", key);
+    return member;
+  }
+}
+
+const toAlarmKey = (member: AlarmMember): string => decodeLatin1(encodeAlarmMember(member));
+
+function compareAlarms(a: AlarmMember, b: AlarmMember): number {
+  if (a.alarm !== b.alarm) return a.alarm - b.alarm;
+  return a.memberId < b.memberId ? -1 : 1;
+}
+
+/** The bytes charged in addition to key and value. */
+const PUT_OVERHEAD = 256;
+const LEASE_COST = 64;
+
+/**
+ * Estimates how much of the storage quota a write uses. The estimate depends only on the request, so all members agree.
+ * Source: etcd `server/etcdserver/quota.go`.
+ * Returns the cost in bytes, or 0 if the request does not grow the database.
+ */
+export function estimateQuotaCost<K extends V3Kind>(kind: K, request: V3Requests[K]): number;
+export function estimateQuotaCost(kind: V3Kind, request: V3Requests[V3Kind]): number {
+  switch (kind) {
+    case "put":
+      return getPutCost(request as PutRequest);
+    case "txn":
+      return getTxnCost(request as TxnRequest);
+    case "leaseGrant":
+      return LEASE_COST;
+    default:
+      return 0;
+  }
+}
+
+const getPutCost = ({ key, value }: PutRequest): number => PUT_OVERHEAD + key.length + value.length;
+
+/** Nested transactions cost nothing, as in etcd, because all members must reject the same writes. */
+const getTxnCost = ({ success, failure }: TxnRequest): number =>
+  Math.max(getBranchCost(success), getBranchCost(failure));
+
+const getBranchCost = (ops: readonly RequestOp[]): number =>
+  ops.reduce((sum, { requestPut }) => sum + (requestPut === undefined ? 0 : getPutCost(requestPut)), 0);

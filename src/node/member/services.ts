@@ -1,14 +1,18 @@
 /** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { Member } from "#etcd/members/member.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
 import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import type { V2Node } from "../api/v2/v2-node.ts";
 import type { V3Operations } from "../api/v3/v3-node.ts";
 import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { getHashKv } from "../peer/hash-http.ts";
+import type { PeerReport } from "../peer/interfaces.ts";
 import { fetchLeaseState, renewLease } from "../peer/lease-http.ts";
 import { createPeerHandler } from "../peer/peer-handler.ts";
 import { getReport } from "../peer/status-http.ts";
@@ -19,7 +23,6 @@ import { createVersionFetcher } from "./fetch-versions.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LeaseService } from "./lease-service.ts";
 import { MemberChanges } from "./member-changes.ts";
-import { MemberReports } from "./member-reports.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
 import { V2Adapter } from "./v2-adapter.ts";
 import { V2Support } from "./v2-support.ts";
@@ -118,4 +121,57 @@ function raiseCorruptAlarm(engine: Engine, log: Logger): void {
   engine.propose("alarm", alarm).catch((error: unknown) => {
     log.error("failed to raise the CORRUPT alarm", { error });
   });
+}
+
+/** Any client may load the status page, so each peer is asked at most this often. */
+const FRESH_MS = 1000;
+
+type Reports = ReadonlyMap<bigint, PeerReport>;
+type Source = Pick<V2Node, "memberId" | "members" | "serverVersion" | "isConnected" | "raftStatus">;
+
+/** Collects the members' versions and lags for the status page. It sends requests only while a page is rendered. */
+export class MemberReports {
+  readonly #node: Source;
+  readonly #fetchReport: (peerUrl: string) => Promise<PeerReport>;
+  #peers: Promise<Reports> = Promise.resolve(new Map());
+  #staleAt = 0;
+
+  /** @param fetchReport Must settle within a time limit. */
+  constructor(node: Source, fetchReport: (peerUrl: string) => Promise<PeerReport>) {
+    this.#node = node;
+    this.#fetchReport = fetchReport;
+  }
+
+  getOwnReport(): PeerReport {
+    const { commit, progress } = this.#node.raftStatus();
+    // A new leader knows nothing about a member's log until that member responds.
+    const known = [...progress].filter(([, { match }]) => match > 0);
+    const lags = Object.fromEntries(
+      known.map(([id, { match }]) => [formatId(id), Math.max(0, commit - match)]),
+    );
+    return { etcd: this.#node.serverVersion, quorate: VERSION, lags };
+  }
+
+  /** Returns the reports by member ID, without the members that did not respond. Never rejects. */
+  async collect(): Promise<Reports> {
+    if (performance.now() >= this.#staleAt) {
+      this.#staleAt = Number.POSITIVE_INFINITY;
+      this.#peers = this.#fetchPeerReports();
+    }
+    return new Map(await this.#peers).set(this.#node.memberId, this.getOwnReport());
+  }
+
+  async #fetchPeerReports(): Promise<Reports> {
+    const node = this.#node;
+    const reports = new Map<bigint, PeerReport>();
+    const fetchReport = async ({ id, peerUrls }: Member): Promise<void> => {
+      const report = await Promise.any(peerUrls.map(this.#fetchReport)).catch(() => undefined);
+      if (report !== undefined) reports.set(id, report);
+    };
+    await Promise.all(
+      node.members.filter(({ id }) => id !== node.memberId && node.isConnected(id)).map(fetchReport),
+    );
+    this.#staleAt = performance.now() + FRESH_MS;
+    return reports;
+  }
 }

@@ -5,17 +5,19 @@ import type { Registry } from "@prometheus-io/client";
 import { readMembers } from "#etcd/cluster/member-buckets.ts";
 import { getHeaderVersion, getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import { checkReceived } from "#etcd/storage/transfer/check-received.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { RaftLogger } from "#raft/raft-logger.ts";
 import type { V2Node } from "../api/v2/v2-node.ts";
 import type { V3Operations } from "../api/v3/v3-node.ts";
 import type { PeerSink } from "../peer/interfaces.ts";
+import type { DatabaseFormat } from "../peer/snapshot-format.ts";
 import { PeerStats } from "../peer/stats.ts";
 import { PeerTransport } from "../peer/transport.ts";
 import { Replica } from "../replica/replica.ts";
 import { BackgroundTasks } from "./background-tasks.ts";
-import { createRaftLogger } from "./create-raft-logger.ts";
 import { buildV3Options } from "./data/databases.ts";
 import { type MemberBootstrap, type MemberData, openData } from "./data/open-data.ts";
-import { saveReceived } from "./data/save-received.ts";
 import { Engine, readCurrentTime, type StopReason } from "./engine.ts";
 import { createVersionFetcher } from "./fetch-versions.ts";
 import { getElectionTicks } from "./first-election.ts";
@@ -177,4 +179,45 @@ function createPeerSink(engine: () => Engine, data: MemberData): PeerSink {
       return engine().members;
     },
   };
+}
+
+/**
+ * Raft logs this whenever two writes overlap, because each write covers all unstable entries and the first has already
+ * confirmed them. The line is only useful for debugging.
+ */
+const CONFIRMED_TWICE = /^entry at index \d+ missing from unstable log; ignoring$/;
+
+/** Adapts the node's logger to the Raft core. */
+export function createRaftLogger(logger: Logger): RaftLogger {
+  const lines = logger.named("raft");
+  return {
+    debug: (text) => lines.debug(text()),
+    info: (text) => {
+      const line = text();
+      if (CONFIRMED_TWICE.test(line)) lines.debug(line);
+      else lines.info(line);
+    },
+    warn: (text) => lines.warn(text()),
+    error: (text) => lines.error(text()),
+  };
+}
+
+/**
+ * Saves and validates the database that comes with a leader's snapshot, so that `Databases.install` can switch to it.
+ * @throws RefusedError, EnvironmentError, or any error from `body`. The caller reports it to the sender.
+ */
+export async function saveReceived(
+  { snapshots, databases }: Pick<MemberData, "snapshots" | "databases">,
+  index: number,
+  body: AsyncIterable<Uint8Array>,
+  format: DatabaseFormat,
+): Promise<void> {
+  if (format === "sqlite") {
+    // Only a quorate node sends SQLite, and unlike etcd it waits long enough for our response. So the check can finish
+    // before Raft sees the snapshot.
+    await snapshots.savePrepared(index, body, (path) => checkReceived({ path, index }));
+    return;
+  }
+  await snapshots.saveDatabase(index, body);
+  await databases.importReceived(index);
 }

@@ -1,9 +1,17 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
-
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { renderMembers } from "#etcd/members/member-json.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { ETCD_VERSION, isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { decodeLeaseInternalRequest, encodeLeaseInternalResponse } from "#wire/proto/gen/lease.ts";
+import {
+  decodeLeaseKeepAliveRequest,
+  encodeLeaseKeepAliveResponse,
+  newLeaseKeepAliveResponse,
+  newLeaseTimeToLiveResponse,
+  RESPONSE_HEADER,
+} from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { NODE_HEADER, PROMOTE_REJECTIONS } from "./cluster-http.ts";
@@ -17,10 +25,9 @@ import {
   sendNotFound,
   TEXT,
 } from "./http-responses.ts";
-import type { PeerHandlerOptions } from "./interfaces.ts";
-import { handleLeaseRequest } from "./lease-handler.ts";
-import { LEASES_INTERNAL_PATH, LEASES_PATH } from "./lease-http.ts";
-import { type BodyLimits, ByteBudget } from "./request-body.ts";
+import type { LeaseKeeper, LeaseRejection, PeerHandlerOptions } from "./interfaces.ts";
+import { LEASE_REJECTIONS, LEASES_INTERNAL_PATH, LEASES_PATH, PROTOBUF } from "./lease-http.ts";
+import { BodyError, type BodyLimits, ByteBudget, readRequest } from "./request-body.ts";
 import { STATUS_PATH } from "./status-http.ts";
 
 const PROMOTE = "/members/promote/";
@@ -119,3 +126,46 @@ async function promote(
 const clusterHeader = ({ clusterId }: PeerHandlerOptions): { readonly "X-Etcd-Cluster-Id": string } => ({
   "X-Etcd-Cluster-Id": formatId(clusterId),
 });
+
+/** A request contains only a lease ID and a flag. */
+const REQUEST_BYTES_MAX = 4_096;
+
+/**
+ * Serves a renewal (`/leases`) or a time-to-live request (`/leases/internal`) that a follower has forwarded. Source:
+ * etcd `server/lease/leasehttp/http.go` (ServeHTTP).
+ */
+async function handleLeaseRequest(
+  leases: LeaseKeeper,
+  path: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+  limits: BodyLimits,
+): Promise<void> {
+  if (!allowMethod(request, response, "POST")) return;
+  try {
+    const body = await readRequest(request, { bytesMax: REQUEST_BYTES_MAX, ...limits });
+    const result = await (path === LEASES_PATH ? renew(leases, body) : getTimeToLive(leases, body));
+    if (result instanceof Uint8Array) sendBody(response, PROTOBUF, result);
+    else sendError(response, ...LEASE_REJECTIONS[result]);
+  } catch (error) {
+    if (error instanceof BodyError) sendError(response, 400, "error reading body", { close: true });
+    else if (error instanceof RefusedError) sendError(response, 400, "error unmarshalling request");
+    else throw error;
+  }
+}
+
+async function renew(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
+  const { id } = decodeLeaseKeepAliveRequest(body);
+  const renewal = await leases.renew(id);
+  if (renewal.type !== "renewed") return renewal.type;
+  return encodeLeaseKeepAliveResponse(newLeaseKeepAliveResponse({ id, ttl: renewal.ttl }));
+}
+
+async function getTimeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
+  const { leaseTimeToLiveRequest: { id, keys } = { id: 0n, keys: false } } = decodeLeaseInternalRequest(body);
+  const state = await leases.timeToLive(id, keys);
+  if (state.type !== "found") return state.type;
+  const { ttl, grantedTtl } = state;
+  const times = { header: RESPONSE_HEADER, id, ttl, grantedTtl, keys: state.keys };
+  return encodeLeaseInternalResponse({ leaseTimeToLiveResponse: newLeaseTimeToLiveResponse(times) });
+}

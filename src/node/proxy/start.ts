@@ -3,26 +3,32 @@
  * `server/etcdmain/etcd.go` `startProxy`.
  */
 
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { join } from "node:path";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { failRequest } from "#wire/server/fail-request.ts";
 import {
   buildPlainRejection,
   type HttpRejection,
   type HttpRejectionReason,
 } from "#wire/server/http-rejection.ts";
+import { parseTarget } from "../api/http/go-path.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
+import { type ApiResponse, emptyResponse, methodNotAllowed, textResponse } from "../api/http/response.ts";
+import { buildMetricsResponse, redirectIfUnclean, sendBadRequest, sendResponse } from "../api/http/send.ts";
+import { tryEachUrl } from "../bootstrap/try-each-url.ts";
 import { openClientListeners, type Serving } from "../member/listeners.ts";
 import { hasNoCertificate, openTlsSide } from "../member/node-tls.ts";
+import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
-import { createHandler } from "./handler.ts";
-import { createMemberList } from "./members.ts";
-import { createProxyMetrics } from "./metrics.ts";
-import { createForward } from "./reverse.ts";
+import { createProxyMetrics, type ProxyMetrics } from "./metrics.ts";
+import { createForward, type Forward } from "./reverse.ts";
 import { Tunnels } from "./tunnel.ts";
 import { Upstream } from "./upstream.ts";
 
@@ -162,4 +168,96 @@ async function openPeerTls(config: NodeConfig, logger: Logger): Promise<ClientTl
     skipVerification: config.peerTls.autoTls,
   });
   return side.client;
+}
+
+interface HandlerOptions {
+  readonly forward: Forward;
+  readonly endpoints: Pick<Endpoints, "available">;
+  readonly access: Pick<HostAndOriginPolicy, "corsHeaders">;
+  readonly metrics: ProxyMetrics;
+  /** `--proxy readonly`: only GET. */
+  readonly isReadonly: boolean;
+  readonly logger: Logger;
+}
+
+/**
+ * Routes a proxy's HTTP/1.1 requests: it serves a few paths itself and forwards the rest. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
+ */
+export function createHandler(options: HandlerOptions): RequestListener {
+  const { endpoints, access, metrics } = options;
+  const handle = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
+    const { method = "", url = "", headers } = incoming;
+    const target = parseTarget(url);
+    if (target === undefined) {
+      sendBadRequest(outgoing);
+      return;
+    }
+    if (redirectIfUnclean(outgoing, target, [])) return;
+    const { path } = target;
+    if (path === "/metrics") {
+      sendResponse(outgoing, await buildMetricsResponse(metrics.registry), []);
+      return;
+    }
+    if (options.isReadonly && method !== "GET") {
+      sendResponse(outgoing, emptyResponse(501), []);
+      return;
+    }
+    // The member also adds these headers, so they appear twice, as in etcd.
+    const cors = access.corsHeaders(headers.origin ?? "");
+    if (method === "OPTIONS") sendResponse(outgoing, emptyResponse(200), cors);
+    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, serveConfig(method, endpoints), cors);
+    else await options.forward(incoming, outgoing, cors);
+  };
+  return (incoming, outgoing) => {
+    handle(incoming, outgoing).catch((error: unknown) => failRequest(options.logger, outgoing, error));
+  };
+}
+
+function serveConfig(method: string, endpoints: Pick<Endpoints, "available">): ApiResponse {
+  if (method !== "GET") return methodNotAllowed("GET");
+  const urls = endpoints.available().map(({ url }) => toGoJsonString(url.text));
+  return textResponse(`{"endpoints":[${urls.join(",")}]}\n`);
+}
+
+interface MembersOptions {
+  readonly peerUrls: readonly string[];
+  readonly file: ClusterFile;
+  readonly tls: ClientTls;
+  readonly dialTimeoutMs: number;
+  readonly logger: Logger;
+}
+
+/**
+ * Fetches the member list from the first peer that responds, and saves the peer URLs for the next start. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
+ * Returns a function that fetches the sorted client URLs. It resolves to undefined if no member responds.
+ */
+function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
+  const { file, tls, dialTimeoutMs, logger } = options;
+  let { peerUrls } = options;
+  return async () => {
+    const cluster = await tryEachUrl(
+      peerUrls,
+      (url) => getMembers(url, { tls: tls.options, timeoutMs: JOIN_TIMEOUT_MS, dialTimeoutMs }),
+      (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
+    );
+    if (cluster === undefined) {
+      logger.warn("failed to get cluster from remote peers", {
+        "peer-urls": peerUrls,
+        error: "could not retrieve cluster information from the given URLs",
+      });
+      return undefined;
+    }
+    const found = cluster.members.flatMap((member) => member.peerUrls).toSorted();
+    if (found.join() !== peerUrls.join())
+      logger.info("proxy updated peer URLs", { from: peerUrls, to: found });
+    peerUrls = found;
+    try {
+      await file.write(found);
+    } catch (error) {
+      logger.warn("proxy failed to write cluster file", { error });
+    }
+    return cluster.members.flatMap((member) => member.clientUrls).toSorted();
+  };
 }

@@ -1,6 +1,7 @@
 /** `quorate ctl`: finds a command, reads flags and environment variables, and reports failures. */
 
-import { type Environment, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
+import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
+import { type Environment, findFlag, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
 import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { goQuote } from "#lib/go/quote.ts";
@@ -9,9 +10,8 @@ import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { checkCommandNotRemoved, RemovedCommandError } from "../removed-commands.ts";
-import type { CommandEntry, CommandGroup } from "./command.ts";
+import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
-import { findCommand } from "./command-line/find-command.ts";
 import { CTL_ROOT } from "./commands.ts";
 import { CtlError, ExitCode, formatCtlError } from "./exit.ts";
 import { findHint } from "./explain.ts";
@@ -111,4 +111,63 @@ function fail(exitCode: number, message: string, hint = ""): number {
   const text = `${message === "" ? "" : `Error: ${message}\n`}${hint === "" ? "" : `hint: ${hint}\n`}`;
   process.stderr.write(hideUrlSecrets(text).split("\n").map(toPrintable).join("\n"));
   return exitCode;
+}
+
+interface CommandMatch {
+  readonly words: readonly string[];
+  /** The command, or a group if the line ends before it names a command. */
+  readonly entry: CommandEntry | CommandGroup;
+  /** The line without the command's words. */
+  readonly rest: readonly string[];
+  /** The word that matched no command of the group. */
+  readonly unknown?: string;
+}
+
+/**
+ * Finds the command in a command line. Its words may be abbreviated and mixed with flags.
+ * @param flags The global flags, needed to know which of them take a value.
+ */
+export function findCommand(root: CommandGroup, flags: FlagTable, argv: readonly string[]): CommandMatch {
+  let entry: CommandEntry | CommandGroup = root;
+  const words: string[] = [];
+  const rest = [...argv];
+  while ("commands" in entry) {
+    const at: number = findFirstArgument(rest, flags, entry.commands);
+    const typed: string | undefined = at === -1 ? undefined : rest[at];
+    if (typed === undefined) return { words, entry, rest };
+    const name: string | undefined = resolveCommandName(entry.commands, typed);
+    const next: CommandEntry | CommandGroup | undefined =
+      name === undefined ? undefined : entry.commands[name];
+    if (name === undefined || next === undefined) return { words, entry, rest, unknown: typed };
+    rest.splice(at, 1);
+    words.push(name);
+    entry = next;
+  }
+  return { words, entry, rest };
+}
+
+/** Resolves a name or an unambiguous prefix of one. */
+function resolveCommandName(commands: Commands, typed: string): string | undefined {
+  if (Object.hasOwn(commands, typed)) return typed;
+  const [only, ...others] = Object.keys(commands).filter((name) => name.startsWith(typed));
+  return others.length === 0 ? only : undefined;
+}
+
+/** Returns the index of the first positional argument, or -1. */
+function findFirstArgument(argv: readonly string[], flags: FlagTable, commands: Commands): number {
+  for (let at = 0; at < argv.length; at += 1) {
+    const argument = argv[at] ?? "";
+    if (argument === "--") return -1;
+    if (!argument.startsWith("-") || argument === "-") return at;
+    if (argument.includes("=")) continue;
+    const flag =
+      findFlag(flags, argument.replace(/^--?/, ""))?.flag ??
+      Object.values(flags).find(({ short }) => argument === `-${short}`);
+    const next = argv[at + 1] ?? "";
+    // The command's own flags are not known yet. The word after such a flag is its value unless it names a command.
+    const isValue =
+      flag === undefined ? !next.startsWith("-") && !Object.hasOwn(commands, next) : !isSwitch(flag);
+    if (isValue) at += 1;
+  }
+  return -1;
 }

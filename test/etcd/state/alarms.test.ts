@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Alarms } from "#etcd/state/alarms.ts";
+import { Alarms } from "#etcd/state/v3-machine.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { AlarmType } from "#wire/proto/gen/rpc.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { estimateQuotaCost } from "#etcd/state/quota.ts";
+import { estimateQuotaCost } from "#etcd/state/v3-machine.ts";
 import {
   newDeleteRangeRequest,
   newLeaseGrantRequest,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
-import { createRaftLogger } from "#node/member/create-raft-logger.ts";
+import { createRaftLogger } from "#node/member/start.ts";
 
 test("Raft log lines keep etcd's levels, except that the overlapping-write line becomes debug", () => {
   const lines: string[] = [];

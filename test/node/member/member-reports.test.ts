@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MemberReports } from "#node/member/member-reports.ts";
+import { MemberReports } from "#node/member/services.ts";
 
 test("status pages share one request per second to each connected peer, and skip peers that fail", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });

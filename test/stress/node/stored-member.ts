@@ -15,7 +15,7 @@ import { openWal } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type MemberData, openData } from "#node/member/data/open-data.ts";
-import { saveReceived } from "#node/member/data/save-received.ts";
+import { saveReceived } from "#node/member/start.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
 import type { DatabaseFormat } from "#node/peer/snapshot-format.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";

@@ -23,7 +23,7 @@ import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { verifyAs } from "#client/signed/verify-state.ts";
 import { PartialFile } from "#discovery/registry/sqlite/partial-file.ts";
-import { readDatabases } from "#etcd/data-dir/read-databases.ts";
+import { readDatabases } from "#etcd/data-dir/has-member-data.ts";
 import { BackendWriter } from "#etcd/storage/backend-writer.ts";
 import { BatchWriter } from "#etcd/storage/batch.ts";
 import { getGenerationPath } from "#etcd/storage/generations.ts";

@@ -1,6 +1,6 @@
 /** Doctor does not let a signed token's service choose where a request goes. */
 import { expect, test } from "vitest";
-import { querySignedToken } from "#tools/doctor/collect/signed-token.ts";
+import { querySignedToken } from "#tools/doctor/collect/token.ts";
 import type { HttpRequest, HttpResponse } from "#wire/client/http-client.ts";
 
 test("doctor follows no redirect from a signed token's service", async () => {

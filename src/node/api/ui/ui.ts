@@ -1,6 +1,6 @@
 /** The routes under `/ui/`: URLs, forms and sign-in. The APIs perform and authorize every access to keys. */
-
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { unescape } from "node:querystring";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
@@ -8,7 +8,7 @@ import { formatRemoteAddress } from "#lib/host-port.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import type { Permission } from "#wire/proto/gen/auth.ts";
+import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { forgetRequest } from "#wire/server/held-request.ts";
@@ -20,13 +20,14 @@ import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
 import { getRelativeRoot, type Link, type Page, renderPageResponse } from "#wire/web/page.ts";
 import { parseForm } from "#wire/web/parse-form.ts";
-import { banner } from "#wire/web/status.ts";
-import { IncomingRequest } from "../http/request.ts";
+import { banner, verdict } from "#wire/web/status.ts";
+import { IncomingRequest, isEncrypted } from "../http/request.ts";
 import type { V2Node } from "../v2/v2-node.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3Node } from "../v3/v3-node.ts";
 import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import { KEY_LENGTH_MAX, type KeyAccess, KeyAccessError } from "./key-access.ts";
+import { formatKeyText } from "./key-text.ts";
 import {
   buildQueryLink,
   renderFolderPage,
@@ -34,8 +35,6 @@ import {
   renderMissingKeyPage,
   type UiPageContent,
 } from "./keys-page.ts";
-import { buildUiSessionCookie, isSameOrigin, readUiSession, type UiSession } from "./session.ts";
-import { renderDeniedPage, renderUiSignInPage } from "./sign-in-page.ts";
 import { renderNodeStatusPage, type StatusView } from "./status-page.ts";
 import { UI_PREFIX } from "./ui-prefix.ts";
 import { type V2Access, V2Keys } from "./v2-keys.ts";
@@ -320,4 +319,85 @@ async function readForm(c: UiContext): Promise<URLSearchParams> {
 function ignoreRpcError(error: unknown): readonly [] {
   if (error instanceof RpcError) return [];
   throw error;
+}
+
+interface UiSession {
+  /** The user name, or "" for an anonymous user. */
+  readonly user: string;
+  readonly token: string | undefined;
+  /** The common name of the client's certificate. */
+  readonly commonName: string | undefined;
+}
+
+/**
+ * Identifies the user of a page by a v3 auth token in a cookie, or else by the client certificate. The node stores no
+ * sessions, and the token expires like any other.
+ * @param clusterId Part of the cookie name. Cookies ignore ports, so clusters on one host would otherwise collide.
+ */
+function readUiSession(incoming: IncomingMessage, clusterId: bigint): UiSession {
+  const [commonName] = new IncomingRequest(incoming).getCertificateNames();
+  const pairs = (incoming.headers.cookie ?? "").split(/; */);
+  const value = pairs.find((pair) => pair.startsWith(`${getCookieName(clusterId)}=`))?.split("=")[1] ?? "";
+  const [user = "", token] = value.split(":").map((text) => unescape(text));
+  return token === undefined || token === ""
+    ? { user: commonName ?? "", token: undefined, commonName }
+    : { user, token, commonName };
+}
+
+/** Returns the Set-Cookie value. Scripts and other sites cannot use the cookie. An empty token ends the session. */
+function buildUiSessionCookie(
+  incoming: IncomingMessage,
+  clusterId: bigint,
+  user: string,
+  token: string,
+): string {
+  const value = [user, token].map(encodeURIComponent).join(":");
+  const secure = isEncrypted(incoming.socket) ? "; Secure" : "";
+  const end = token === "" ? "; Max-Age=0" : "";
+  // Without a Path, the browser sends the cookie to `/ui/` only and not to the API.
+  return `${getCookieName(clusterId)}=${value}; HttpOnly; SameSite=Strict${secure}${end}`;
+}
+
+const getCookieName = (clusterId: bigint): string => `quorate-${clusterId.toString(16)}`;
+
+/** Protects against cross-site requests by checking Origin, which browsers send with every POST. */
+function isSameOrigin(incoming: IncomingMessage): boolean {
+  const { origin = "" } = incoming.headers;
+  const own = `http://${incoming.headers.host ?? ""}`;
+  return URL.canParse(origin) && URL.canParse(own) && new URL(origin).host === new URL(own).host;
+}
+
+/**
+ * Renders the sign-in form.
+ * @param returnTo The relative URL to open after signing in.
+ * @param failure Why the last attempt failed.
+ */
+function renderUiSignInPage(returnTo: string, failure?: string, name = ""): UiPageContent {
+  return {
+    title: "Sign in",
+    main: html`<div class="card narrow"><h1>Sign in</h1>
+${failure === undefined ? html`<p class="hint">Authentication is enabled. Sign in as an etcd user to browse keys.</p>` : banner("bad", "Sign-in failed", html`${failure}`)}
+<form method="post" action="sign-in" class="fields"><input type="hidden" name="place" value="${returnTo}"><label>User name<input name="name" value="${name}" required autocomplete="username" autocapitalize="off" spellcheck="false"></label><label>Password<input name="password" type="password" autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+  };
+}
+
+/**
+ * Renders "Permission denied", with links to the keys that the user may read.
+ * @param permissions The user's permissions, if they are known.
+ */
+function renderDeniedPage(user: string, permissions: readonly Permission[] = []): UiPageContent {
+  const readable = permissions.filter(({ permType }) => permType !== PermissionType.write);
+  const title = "Permission denied";
+  return {
+    title,
+    main: html`${verdict("bad", title, `${user === "" ? "This user" : user} has no role that allows this request. Ask an administrator for one, or sign in as another user.`)}${
+      readable.length === 0
+        ? ""
+        : html`<h2>Keys that you can read</h2><ul class="keys">${readable.map(({ key, rangeEnd }) => {
+            const text = formatKeyText(key);
+            const address = buildQueryLink(rangeEnd.length === 0 ? { key: text } : { folder: text });
+            return html`<li${rangeEnd.length === 0 ? "" : html` class="folder"`}><a href="${address}">${text}</a></li>`;
+          })}</ul>`
+    }`,
+  };
 }

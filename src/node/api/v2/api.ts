@@ -2,13 +2,12 @@
  * The HTTP entry point for a node's client and metrics listeners. Checks run in etcd's order: host, origin, OPTIONS,
  * path cleaning, routes. Source: etcd `server/embed/serve.go` accessController.
  */
-
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { DEFAULT_COST } from "#etcd/state/auth/bcrypt.ts";
-import type { Logger, LogLevel } from "#lib/log/logger.ts";
+import { LOG_LEVELS, type Logger, type LogLevel } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
@@ -21,6 +20,7 @@ import {
   type Handler,
   IncomingRequest,
   isEncrypted,
+  readJsonBody,
 } from "../http/request.ts";
 import {
   type ApiResponse,
@@ -55,8 +55,8 @@ import { V2AuthStore } from "./auth/auth-store.ts";
 import { Authorizer } from "./auth/authorizer.ts";
 import { AuthRoutes } from "./auth/routes.ts";
 import { createHealth, createHealthChecks, createRangeProbe, createV2Probe } from "./health.ts";
+import { findJsonField, isObject, parseFirstJsonValue } from "./json-value.ts";
 import { KEYS_PREFIX, KeysHandler } from "./keys.ts";
-import { createLogLevelHandler } from "./log-level.ts";
 import { MembersHandler } from "./members.ts";
 import type { V2Node } from "./v2-node.ts";
 
@@ -376,4 +376,29 @@ function isKeyPath(path: string): boolean {
   return (
     path.startsWith(KEYS_PREFIX) && (path.length === KEYS_PREFIX.length || path[KEYS_PREFIX.length] === "/")
   );
+}
+
+/** For each of our log levels, the names, letters and numbers of the capnslog levels that map to it. */
+const NAMES: Readonly<Record<LogLevel, readonly string[]>> = {
+  error: ["CRITICAL", "C", "ERROR", "E", "0"],
+  warn: ["WARNING", "W", "1"],
+  info: ["NOTICE", "N", "2", "INFO", "I", "3"],
+  debug: ["DEBUG", "D", "4", "TRACE", "T", "5"],
+};
+
+/** `PUT /config/local/log`, as in etcd 3.4. Source: etcd `etcdserver/api/etcdhttp/base.go` logHandleFunc. */
+function createLogLevelHandler(setLogLevel: (level: LogLevel) => void, logger: Logger): Handler {
+  return async (request) => {
+    if (request.method !== "PUT") return methodNotAllowed("PUT");
+    const body = await readJsonBody(request);
+    const json = body instanceof Buffer ? parseFirstJsonValue(body.toString()) : undefined;
+    if (json !== null && !isObject(json)) return messageError(400, "Invalid json body");
+    const given = findJsonField(json, "Level") ?? "";
+    if (typeof given !== "string") return messageError(400, "Invalid json body");
+    const level = LOG_LEVELS.find((each) => NAMES[each].includes(given.toUpperCase()));
+    if (level === undefined) return messageError(400, `Invalid log level ${given}`);
+    setLogLevel(level);
+    logger.info("set the log level", { "log-level": level });
+    return emptyResponse(204);
+  };
 }

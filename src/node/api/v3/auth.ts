@@ -4,7 +4,7 @@
  * `server/etcdserver/v3_server.go`.
  */
 
-import { newTokenPrefix } from "#etcd/state/auth/token-prefix.ts";
+import { customAlphabet } from "nanoid";
 import { buildPasswordFields, canBeProposed } from "#etcd/state/old-members.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
@@ -121,3 +121,9 @@ async function hashPasswordFields(
   const hash = await withRpcErrors(passwords.hash(password));
   return buildPasswordFields(password, Buffer.from(hash).toString("base64"), node.clusterVersion);
 }
+
+const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+const LENGTH = 16;
+
+/** The random part of a simple token. Source: etcd `server/auth/simple_token.go` (genTokenPrefix). */
+export const newTokenPrefix: () => string = customAlphabet(LETTERS, LENGTH);

@@ -1,8 +1,8 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
-
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { V3Command } from "#etcd/state/command.ts";
 import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd/state/mvcc/compare-limit.ts";
+import type { OpenRange } from "#etcd/state/mvcc/range.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
@@ -26,15 +26,19 @@ import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  decodeTxnRequest,
   encodeDeleteRangeResponse,
   encodePutResponse,
   encodeRangeResponse,
   encodeTxnResponse,
   KV,
+  newRangeResponse,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
+  type RangeResponse,
   type RequestOp,
+  type ResponseHeader,
   type ResponseOp,
   SortTarget,
   type TxnRequest,
@@ -43,17 +47,17 @@ import {
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import type { EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { decodeBoundedTxn } from "./bounded-txn.ts";
+import { Reader } from "#wire/proto/wire.ts";
 import { CompactionHold, KEYSPACE_REPLACED } from "./compaction-hold.ts";
 import type { V3Context } from "./context.ts";
 import {
   addUnread,
   encodeDeletionInSteps,
   encodePutInSteps,
+  encodeRangeInSteps,
   encodeTxnInSteps,
   isShortTxn,
 } from "./kv-responses.ts";
-import { sendLongRange } from "./long-range.ts";
 import type { MethodTable } from "./method-table.ts";
 import type { V3Node } from "./v3-node.ts";
 
@@ -335,4 +339,93 @@ function isSerializable({ success, failure }: TxnRequest): boolean {
 /** Chains work onto a value that may be a promise. A plain value, the common case, costs no microtask. */
 function andThen<T, R>(value: T | Promise<T>, use: (value: T) => R | Promise<R>): R | Promise<R> {
   return value instanceof Promise ? value.then((known) => use(known)) : use(value);
+}
+
+/** All levels together may have this many times `--max-txn-ops` conditions and operations. */
+const NESTING_FACTOR = 128;
+
+const FIELD = { success: 2, failure: 3, requestTxn: 4 } as const;
+
+/**
+ * Decodes a client's transaction, unless it has too many parts. `--max-txn-ops` is not enough, because it limits each
+ * level separately and is checked after decoding, when a 2 MB request may already have become a million objects.
+ * @throws RpcError tooManyOps; RefusedError malformed_message
+ */
+function decodeBoundedTxn(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
+  let left = maxTxnOps * NESTING_FACTOR;
+  const countOne = (): void => {
+    left -= 1;
+    if (left < 0) throw RPC_ERRORS.tooManyOps;
+  };
+  const countTxn = (txn: Reader): void => {
+    while (txn.next()) {
+      countOne();
+      if (txn.field === FIELD.success || txn.field === FIELD.failure) countOp(txn.message("RequestOp"));
+      else txn.skip();
+    }
+  };
+  const countOp = (op: Reader): void => {
+    // An operation may repeat its request field. The decoder keeps only the last value but decodes them all, so count
+    // each.
+    for (let isRepeat = false; op.next(); isRepeat = true) {
+      if (isRepeat) countOne();
+      if (op.field === FIELD.requestTxn) countTxn(op.message("TxnRequest"));
+      else op.skip();
+    }
+  };
+  if (bytes.length > left) countTxn(new Reader(bytes, "TxnRequest"));
+  return decodeTxnRequest(bytes);
+}
+
+/** The size limit for a protobuf message. */
+const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
+
+const encodePart = (fields: Partial<RangeResponse>): Uint8Array =>
+  encodeRangeResponse(newRangeResponse(fields));
+
+/**
+ * Serves a range that takes more than one step to read. A large range is read only as fast as the client receives it.
+ * Reads the rest of a range, sends it in parts if it is large, and releases `hold`.
+ * @returns The whole response, or its last part.
+ * @throws RpcError, which is `KEYSPACE_REPLACED` only if nothing has been sent yet.
+ */
+async function sendLongRange(
+  found: OpenRange,
+  header: ResponseHeader,
+  call: ServerCall,
+  hold: CompactionHold,
+): Promise<EncodedMessage> {
+  const run = <T>(steps: Steps<T>): T | Promise<T> => call.lane.runInSlices(hold.guard(call, steps));
+  let hasStarted = false;
+  try {
+    const length = call.startParts === undefined ? undefined : await run(measureValues(found));
+    if (length === undefined || call.startParts === undefined)
+      return await hold.build(call, encodeRangeInSteps(found, header));
+    if (length > MESSAGE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
+    const first = encodePart({ header });
+    const last = encodePart({ more: found.more, count: found.count });
+    call.reservation?.settle(Math.min(found.count * KEY_BYTES, RESPONSE_BYTES_MAX));
+    hasStarted = true;
+    const write = call.startParts(first.length + length + last.length);
+    for (let part: Uint8Array | undefined = first; part !== undefined; part = await run(readNextPart(found)))
+      await write(part);
+    return last;
+  } catch (error) {
+    throw hasStarted && error === KEYSPACE_REPLACED
+      ? new RpcError(Code.unavailable, KEYSPACE_REPLACED.message)
+      : error;
+  } finally {
+    hold.release();
+  }
+}
+
+/** Finds the keys, and returns the encoded length of their values, or undefined if the values fit into memory. */
+function* measureValues(found: OpenRange): Steps<number | undefined> {
+  while (found.measure === undefined && found.kvs.length === 0 && found.rest?.next().done === false) yield;
+  return found.measure && (yield* found.measure);
+}
+
+function* readNextPart({ kvs, rest }: OpenRange): Steps<Uint8Array | undefined> {
+  while (kvs.length === 0 && rest?.next().done === false) yield;
+  return kvs.length === 0 ? undefined : encodePart({ kvs: kvs.splice(0) });
 }

@@ -1,7 +1,10 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
+import { createHash } from "node:crypto";
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import { Metrics } from "#lib/metrics.ts";
 import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
@@ -16,11 +19,10 @@ import {
   type SnapshotResponse,
   type StatusResponse,
 } from "#wire/proto/gen/rpc.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
-import { servePaced } from "./paced-writer.ts";
-import { sendSnapshot } from "./snapshot-stream.ts";
+import { type PacedWriter, servePaced } from "./paced-writer.ts";
 
 /** The maintenance service of etcd 3.5 and earlier does not translate these errors. */
 const UNTRANSLATED: ReadonlyMap<unknown, RpcError> = new Map([
@@ -155,4 +157,55 @@ function formatAlarm({ memberId, alarm }: AlarmMember): string {
   const name =
     alarm === AlarmType.nospace ? "NOSPACE" : alarm === AlarmType.corrupt ? "CORRUPT" : String(alarm);
   return `${id}alarm:${name} `;
+}
+
+/** The size of every blob except the last. */
+const BLOB_BYTES = 32 * 1024;
+
+/**
+ * Streams a snapshot to a client: the database in blobs, followed by its SHA-256. Source: etcd
+ * `server/etcdserver/api/v3rpc/maintenance.go` (Snapshot).
+ * @param version The storage version to send, or empty.
+ * @throws RpcError
+ */
+async function sendSnapshot(
+  { database, logger }: V3Context,
+  writer: PacedWriter<SnapshotResponse>,
+  version: string,
+): Promise<void> {
+  const { call } = writer;
+  try {
+    const { size, chunks } = await runRareWork(call, () => database.snapshot(call.signal));
+    logger.info("sending database snapshot to client", { "total-bytes": size });
+    const hash = createHash("sha256");
+    let sent = 0;
+    for await (const blob of splitIntoBlobs(chunks)) {
+      if (!call.lane.takeTurn()) await call.lane.nextTurn();
+      sent += blob.length;
+      hash.update(blob);
+      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version }))) return;
+    }
+    const digest = hash.digest();
+    logger.info("sending database sha256 checksum to client", {
+      "total-bytes": size,
+      "checksum-size": digest.length,
+    });
+    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version }))) return;
+    logger.info("successfully sent database snapshot to client", { "total-bytes": size });
+  } catch (error) {
+    logger.warn("failed to send database snapshot to client", { error });
+    throw error instanceof RpcError
+      ? error
+      : new RpcError(Code.unknown, getErrorMessage(error), { cause: error });
+  }
+}
+
+/** Regroups chunks into blobs of `BLOB_BYTES`. */
+async function* splitIntoBlobs(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  let rest: Uint8Array = new Uint8Array(0);
+  for await (const chunk of chunks) {
+    rest = rest.length === 0 ? chunk : concatBytes([rest, chunk]);
+    for (; rest.length >= BLOB_BYTES; rest = rest.subarray(BLOB_BYTES)) yield rest.subarray(0, BLOB_BYTES);
+  }
+  if (rest.length > 0) yield rest;
 }

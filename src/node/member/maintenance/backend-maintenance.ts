@@ -1,19 +1,19 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
-
 import type { V3Config } from "#etcd/config/v3-config.ts";
 import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { Backend } from "#etcd/storage/backend.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import type { Steps } from "#lib/limits/steps.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { DatabaseCopy, DatabaseOperations, KvHash } from "#node/api/v3/v3-node.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { CommitSchedule } from "./commit-schedule.ts";
 import { type CompactionMetrics, CompactionRunner } from "./compaction.ts";
 import { DatabaseReads } from "./database-reads.ts";
 import { KeyspaceHashes } from "./keyspace-hashes.ts";
 import { PeerDatabases } from "./peer-databases.ts";
-import { WatchPump } from "./watch-pump.ts";
 
 export interface BackendMaintenanceOptions {
   readonly replica: Replica;
@@ -159,5 +159,82 @@ export class BackendMaintenance implements DatabaseOperations {
   async #watchBackend(v3: V3Machine): Promise<void> {
     const error = await v3.backend.failed;
     if (v3 === this.#options.replica.v3) this.#options.failed(error);
+  }
+}
+
+type Limits = Pick<V3Config, "batchIntervalMs" | "batchLimit">;
+
+/**
+ * Commits the backend a while after the first change (`--backend-batch-interval`) or after many changes (`--backend-
+ * batch-limit`). The WAL makes changes durable. A commit only shortens the replay after a restart.
+ */
+class CommitSchedule {
+  readonly #limits: Limits;
+  #timer: NodeJS.Timeout | undefined = undefined;
+
+  constructor(limits: Limits) {
+    this.#limits = limits;
+  }
+
+  /** Call whenever the backend may have changed. */
+  onChange(backend: Backend): void {
+    const { changes } = backend;
+    if (changes >= this.#limits.batchLimit) this.#commit(backend);
+    else if (changes > 0)
+      this.#timer ??= setTimeout(() => this.#commit(backend), this.#limits.batchIntervalMs);
+  }
+
+  /** Cancels the scheduled commit. Call before the backend is replaced. */
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #commit(backend: Backend): void {
+    this.stop();
+    backend.commit();
+  }
+}
+
+/** Delivers past events to watchers that are behind. */
+class WatchPump {
+  readonly #hub: WatchHub;
+  readonly #failed: (error: unknown) => void;
+  #isRunning = false;
+  #isStopped = false;
+
+  /** @param failed Called when delivery throws, which is a bug. */
+  constructor(hub: WatchHub, failed: (error: unknown) => void) {
+    this.#hub = hub;
+    this.#failed = failed;
+  }
+
+  start(): void {
+    this.#hub.onBehind = () => this.#schedule();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#hub.onBehind = undefined;
+  }
+
+  /** Starts delivering in a later turn, so that a new watcher receives its "created" response first. */
+  #schedule(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    ownLane.runLater(() => void ownLane.runInSlices(this.#deliverInSteps()));
+  }
+
+  *#deliverInSteps(): Steps<void> {
+    try {
+      for (let steps = this.#hub.catchUp(); !this.#isStopped; yield) {
+        const step = steps.next();
+        if (step.value === false) break;
+        if (step.done === true) steps = this.#hub.catchUp();
+      }
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#isRunning = false;
   }
 }

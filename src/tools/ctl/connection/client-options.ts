@@ -1,6 +1,6 @@
 /** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
-
 import { isExpectedError, toProblem, UsageError } from "#lib/errors.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { restrictToDomain, withAcceptedName } from "#wire/pki/client-tls.ts";
@@ -10,7 +10,6 @@ import { CtlError, ExitCode, formatCtlError, rejectArguments } from "../exit.ts"
 import type { CtlInvocation, GlobalValues } from "../global-flags.ts";
 import { promptPassword, readCredentials } from "../input.ts";
 import { chooseJoinUrl, hasEndpointFlags } from "./choose-join-url.ts";
-import { ALLOW_PLAIN, allowsInsecureDiscovery, keepSecureEndpoints } from "./insecure-discovery.ts";
 
 const OMIT_DOMAIN =
   "with a join URL, leave out --discovery-srv, because the join URL is enough to find the members";
@@ -109,4 +108,33 @@ async function resolveUser({ user, password }: GlobalValues): Promise<GrpcClient
       ? await readCredentials(user, () => promptPassword("Password: "))
       : { name: user, password };
   return credentials.password === "" ? undefined : credentials;
+}
+
+// Neither DNS answers nor an open token are signed. If discovered endpoints could always be plain text, whoever forges them
+// could turn TLS off, and receive the command's data and password.
+const ALLOW_PLAIN =
+  "if the cluster uses TLS, the answer may be forged, so name the members with --endpoints; " +
+  "if it does not, add --insecure-discovery=true";
+
+/** Whether plain endpoints are accepted. Unlike in etcdctl, any TLS flag changes the default to false. */
+function allowsInsecureDiscovery({ values, given }: CtlInvocation): boolean {
+  if (given.has("insecure-discovery")) return values.insecureDiscovery;
+  return !hasTlsFlags(values);
+}
+
+function hasTlsFlags({ cacert, cert, key, insecureTransport, insecureSkipTlsVerify }: GlobalValues): boolean {
+  return [cacert, cert, key].some((file) => file !== "") || !insecureTransport || insecureSkipTlsVerify;
+}
+
+/**
+ * Drops the endpoints without TLS, with etcdctl's message for each.
+ * @param source The domain or the discovery URL that listed them.
+ * @throws CtlError if none is left. etcdctl connects to 127.0.0.1 in that case, which may be another cluster.
+ */
+function keepSecureEndpoints(urls: readonly string[], source: string, hint: string): readonly string[] {
+  const secure = urls.filter((url) => url.startsWith("https://"));
+  for (const url of urls.filter((each) => !secure.includes(each)))
+    process.stderr.write(`ignoring discovered insecure endpoint ${goQuote(url)}\n`);
+  if (secure.length > 0) return secure;
+  throw new CtlError(ExitCode.badConnection, `${source} lists no endpoint with TLS`, hint);
 }

@@ -1,11 +1,12 @@
 /** Reads a token from a discovery service without registering. */
-
 import { createTokenService, type TokenService } from "#client/http/token-service.ts";
 import { extractToken } from "#client/http/token-url.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { V2_ERROR, type V2Failure } from "#client/v2/response.ts";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
 import { listTokenHttpUrls, readV3 } from "#client/v3/registry.ts";
+import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Environment } from "#wire/client/choose-proxy.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
@@ -14,14 +15,13 @@ import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
+import { type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import type { ServiceFacts } from "../assess/service.ts";
 import type { SignedFacts } from "../assess/signed-token.ts";
 import type { ServiceObstacle, TokenFacts } from "../assess/token.ts";
 import { requireExpectedError } from "../node-messages.ts";
 import { withPort } from "./outside.ts";
 import { queryServiceFacts } from "./service.ts";
-import { querySignedToken } from "./signed-token.ts";
 
 /**
  * Reads an open or signed token by its URL.
@@ -127,4 +127,32 @@ async function findTlsObstacle(
   const found = await probeConnection(withPort(url), openTlsFiles(tls), timeoutMs);
   if (found.type === "tls" || found.type === "noTls" || found.type === "wantsCertificate") return found.type;
   return found.type === "connected" && isUnknownAuthority(found.shown?.refusal) ? "authority" : undefined;
+}
+
+/**
+ * Reads a signed token, verifies its messages, which needs no secret, and checks this machine's clock.
+ * @throws EnvironmentError if the service is unreachable or failing.
+ */
+export async function querySignedToken(service: TokenService, token: string): Promise<SignedFacts> {
+  const reader = new SignedToken(service, {
+    token,
+    sign: () => must<Envelope>(undefined, () => "doctor signs nothing"),
+  });
+  const state = await reader.read().catch((failure: unknown) => {
+    if (failure instanceof RefusedError) return failure;
+    throw failure;
+  });
+  let wrongClock: SignedFacts["wrongClock"];
+  try {
+    reader.checkClock();
+  } catch (failure) {
+    wrongClock = requireExpectedError(failure);
+  }
+  // Do not follow redirects, which would let the service send this machine to any address in the machine's own network.
+  const http: TokenService["http"] = {
+    request: (url, request) => service.http.request(url, { ...request, redirect: "manual" }),
+  };
+  const facts =
+    state instanceof RefusedError ? undefined : await queryServiceFacts({ ...service, http }, token);
+  return { type: "signed", state, wrongClock, service: facts, now: Date.now() };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newTokenPrefix } from "#etcd/state/auth/token-prefix.ts";
+import { newTokenPrefix } from "#node/api/v3/auth.ts";
 
 test("a token prefix is 16 random letters", () => {
   const prefixes = new Set(Array.from({ length: 100 }, () => newTokenPrefix()));

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
-import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
 
 const PROTOS = join(import.meta.dirname, "../../../../src/wire/proto");
 const FILES = ["rpc.proto", "lock.proto", "election.proto"];

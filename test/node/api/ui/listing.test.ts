@@ -2,7 +2,7 @@
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { type ListEntry, listV3Folder } from "#node/api/ui/listing.ts";
+import { type ListEntry, listV3Folder } from "#node/api/ui/v3-keys.ts";
 import { newKeyValue } from "#wire/proto/gen/kv.ts";
 import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
 

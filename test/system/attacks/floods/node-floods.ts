@@ -1,8 +1,8 @@
 /** A flood of each method and route of a node, and the data that makes their requests expensive. */
 import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { must } from "#lib/assert.ts";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
 import { grpcCodeToHttpStatus } from "#node/api/v3/gateway/http-status.ts";
-import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";

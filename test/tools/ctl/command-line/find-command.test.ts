@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { boolean, text, withShort } from "#lib/flags/flags.ts";
 import type { CommandGroup } from "#tools/ctl/command.ts";
-import { findCommand } from "#tools/ctl/command-line/find-command.ts";
+import { findCommand } from "#tools/ctl/ctl.ts";
 
 const leaf = { summary: "", examples: [], load: (): never => expect.unreachable() };
 const ROOT: CommandGroup = {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
-import { assessJoinProgress } from "#tools/doctor/assess/join.ts";
+import { assessJoinProgress } from "#tools/doctor/assess/health.ts";
 import { newMember } from "#wire/proto/gen/rpc.ts";
 
 const peerUrls = ["http://d:2380"];

@@ -2,7 +2,6 @@
  * The JSON gateway: the v3 API over HTTP/1.1, for clients without gRPC. It calls the methods directly. Source: etcd
  * `server/embed/serve.go` (registerGateway, createAccessController); grpc-gateway `runtime/mux.go`, `runtime/handler.go`.
  */
-
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
 import { must } from "#lib/assert.ts";
@@ -20,13 +19,15 @@ import { findRequestAccount, sendResponse, writeHead } from "#node/api/http/send
 import type { MethodMetrics } from "#wire/grpc/metrics.ts";
 import { METADATA_NAMES } from "#wire/grpc/request-head.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
-import type { Method, Methods, UnaryMethod } from "#wire/grpc/service.ts";
-import { awaitWholeMessage } from "#wire/grpc/service.ts";
+import { awaitWholeMessage, type Method, type Methods, type UnaryMethod } from "#wire/grpc/service.ts";
 import { parseTimeout } from "#wire/grpc/timeout.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { Election } from "#wire/proto/gen/election.ts";
+import { Lock } from "#wire/proto/gen/lock.ts";
+import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcType } from "#wire/proto/rpc-method.ts";
+import type { RpcMethodInfo, RpcType } from "#wire/proto/rpc-method.ts";
 import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { forgetHead } from "#wire/server/held-request.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
@@ -37,7 +38,6 @@ import { createRequestSplitter, parseJsonFields, UNEXPECTED_END } from "./json-m
 import { JsonParts } from "./json-parts.ts";
 import { JsonWriter } from "./json-writer.ts";
 import { formatMessageJson, getMessageDescriptor, isShortMessage } from "./message-json.ts";
-import { GATEWAY_ROUTES } from "./routes.ts";
 import { getWebSocketCallHeaders, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
 /** JSON may be this many times larger than its message, to allow for base64, field names and white space. */
@@ -358,3 +358,58 @@ function* encodeFirstMessage(
   if (splitter.isIncomplete) throw UNEXPECTED_END;
   return request.encode(yield* parseJsonFields(value ?? body, request, ignoresUnknownEnums));
 }
+
+/** Maps the URL paths of the JSON gateway to methods. Source: etcd `api/etcdserverpb/rpc.proto` (google.api.http). */
+export const GATEWAY_ROUTES: Readonly<Record<string, RpcMethodInfo>> = {
+  "/v3/kv/range": KV.Range,
+  "/v3/kv/put": KV.Put,
+  "/v3/kv/deleterange": KV.DeleteRange,
+  "/v3/kv/txn": KV.Txn,
+  "/v3/kv/compaction": KV.Compact,
+  "/v3/watch": Watch.Watch,
+  "/v3/lease/grant": Lease.LeaseGrant,
+  "/v3/lease/revoke": Lease.LeaseRevoke,
+  "/v3/kv/lease/revoke": Lease.LeaseRevoke,
+  "/v3/lease/keepalive": Lease.LeaseKeepAlive,
+  "/v3/lease/timetolive": Lease.LeaseTimeToLive,
+  "/v3/kv/lease/timetolive": Lease.LeaseTimeToLive,
+  "/v3/lease/leases": Lease.LeaseLeases,
+  "/v3/kv/lease/leases": Lease.LeaseLeases,
+  "/v3/cluster/member/add": Cluster.MemberAdd,
+  "/v3/cluster/member/remove": Cluster.MemberRemove,
+  "/v3/cluster/member/update": Cluster.MemberUpdate,
+  "/v3/cluster/member/list": Cluster.MemberList,
+  "/v3/cluster/member/promote": Cluster.MemberPromote,
+  "/v3/maintenance/alarm": Maintenance.Alarm,
+  "/v3/maintenance/status": Maintenance.Status,
+  "/v3/maintenance/defragment": Maintenance.Defragment,
+  "/v3/maintenance/hash": Maintenance.Hash,
+  "/v3/maintenance/hashkv": Maintenance.HashKV,
+  "/v3/maintenance/snapshot": Maintenance.Snapshot,
+  "/v3/maintenance/transfer-leadership": Maintenance.MoveLeader,
+  "/v3/maintenance/downgrade": Maintenance.Downgrade,
+  "/v3/auth/enable": Auth.AuthEnable,
+  "/v3/auth/disable": Auth.AuthDisable,
+  "/v3/auth/status": Auth.AuthStatus,
+  "/v3/auth/authenticate": Auth.Authenticate,
+  "/v3/auth/user/add": Auth.UserAdd,
+  "/v3/auth/user/get": Auth.UserGet,
+  "/v3/auth/user/list": Auth.UserList,
+  "/v3/auth/user/delete": Auth.UserDelete,
+  "/v3/auth/user/changepw": Auth.UserChangePassword,
+  "/v3/auth/user/grant": Auth.UserGrantRole,
+  "/v3/auth/user/revoke": Auth.UserRevokeRole,
+  "/v3/auth/role/add": Auth.RoleAdd,
+  "/v3/auth/role/get": Auth.RoleGet,
+  "/v3/auth/role/list": Auth.RoleList,
+  "/v3/auth/role/delete": Auth.RoleDelete,
+  "/v3/auth/role/grant": Auth.RoleGrantPermission,
+  "/v3/auth/role/revoke": Auth.RoleRevokePermission,
+  "/v3/lock/lock": Lock.Lock,
+  "/v3/lock/unlock": Lock.Unlock,
+  "/v3/election/campaign": Election.Campaign,
+  "/v3/election/proclaim": Election.Proclaim,
+  "/v3/election/leader": Election.Leader,
+  "/v3/election/observe": Election.Observe,
+  "/v3/election/resign": Election.Resign,
+};

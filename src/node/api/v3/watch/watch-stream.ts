@@ -3,7 +3,6 @@
  * the events and the client's requests are paused. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
-
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
@@ -14,17 +13,19 @@ import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
 import {
   encodeWatchResponse,
   FilterType,
+  type ResponseHeader,
   WATCH_RESPONSE,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
+  writeWatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { emptyWriter } from "#wire/proto/wire.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";
 import type { OpenStream } from "../open-streams.ts";
-import { encodeEventFragments, encodeEventsResponse } from "./watch-responses.ts";
 
 /** The watch id that asks the server to assign one. */
 const AUTO_ID = 0;
@@ -354,4 +355,53 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
 function selectKnownFilters(filters: readonly FilterType[]): FilterType[] {
   return Object.values(FilterType).filter((known) => filters.includes(known));
+}
+
+/**
+ * Returns one message with all events of a batch. Events are encoded once for all watchers, and copied after each
+ * watcher's own header.
+ */
+function encodeEventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
+  return encodeWithFields(header, watchId, false, [batch.fields]);
+}
+
+/**
+ * Splits events into several messages. All except the last are marked as fragments.
+ * @param bytesMax Messages are smaller than this, unless they hold a single event.
+ */
+function encodeEventFragments(
+  header: ResponseHeader,
+  watchId: number,
+  batch: WatchBatch,
+  bytesMax: number,
+): readonly Uint8Array[] {
+  const whole = encodeEventsResponse(header, watchId, batch);
+  if (whole.length < bytesMax || batch.events.length < 2) return [whole];
+  const headBytes = encodeWithFields(header, watchId, true, []).length;
+  const parts: Uint8Array[][] = [];
+  let part: Uint8Array[] = [];
+  let bytes = headBytes;
+  for (const { field } of batch.events) {
+    if (part.length > 0 && bytes + field.length >= bytesMax) {
+      parts.push(part);
+      part = [];
+      bytes = headBytes;
+    }
+    part.push(field);
+    bytes += field.length;
+  }
+  parts.push(part);
+  return parts.map((fields, at) => encodeWithFields(header, watchId, at < parts.length - 1, fields));
+}
+
+function encodeWithFields(
+  header: ResponseHeader,
+  watchId: number,
+  fragment: boolean,
+  fields: readonly Uint8Array[],
+): Uint8Array {
+  const writer = emptyWriter();
+  writeWatchResponse(writer, { ...WATCH_RESPONSE, header, watchId, fragment });
+  for (const field of fields) writer.raw(field);
+  return writer.finish();
 }

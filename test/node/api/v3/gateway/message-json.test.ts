@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
+import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
 import { parseJsonFields } from "#node/api/v3/gateway/json-message.ts";
 import {
   formatErrorChunk,
@@ -11,7 +12,6 @@ import {
   formatMessageJson,
   generateJsonFragments,
 } from "#node/api/v3/gateway/message-json.ts";
-import { GATEWAY_ROUTES } from "#node/api/v3/gateway/routes.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import type { FieldDescriptor, MessageDescriptor } from "#wire/proto/descriptor.ts";
