@@ -14,7 +14,7 @@ import type { TokenReader } from "./token/token-reader.ts";
 /** `MachineBackups` implements and explains these methods. */
 export interface BackupKeeper {
   run(
-    port: BackupIo,
+    io: BackupIo,
     options: Pick<ScheduleOptions, "clusterId" | "intervalMs">,
     signal: AbortSignal,
   ): Promise<void>;

@@ -9,7 +9,6 @@ import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { StatusPort } from "./api/status-port.ts";
-import { keepBackingUp } from "./backup/keep-backing-up.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
 import { explainJoin } from "./dry-run.ts";
 import { getAgentFolder } from "./member/data/data-location.ts";
@@ -128,7 +127,7 @@ export class Agent {
     }
     const { machine, port } = createMachine(settings, this.#program, this.#logger);
     const token = createTokenReader(settings, signal);
-    const supervisor = new Supervisor(machine, token, createUpkeep(settings, keepBackingUp));
+    const supervisor = new Supervisor(machine, token, createUpkeep(settings));
     this.#supervisor = supervisor;
     supervisor.failures.onChange = this.onFailure;
     try {

@@ -2,13 +2,15 @@
  * Runs `quorate join` with an open token or SRV records. These only list the founders, so the agent neither replaces
  * members nor sends reports.
  */
+
 import { addAbortListener } from "node:events";
 import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
 import { dataDirAccessError, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { MemberProcess } from "./machine.ts";
-import { hasData, hasProxyData } from "./member/data/read-data.ts";
+import { hasProxyData } from "./member/data/read-data.ts";
 import type { ChildProgram } from "./member/process/child-program.ts";
 import { resolveSrvSettings } from "./member/srv-settings.ts";
 import type { MemberStart } from "./membership/join-cluster.ts";
@@ -23,7 +25,7 @@ export async function runBootstrapOnly(
   const { config, signal } = options;
   if (config.discoverySrv !== "")
     return waitForExit(await program.startWith(await prepareBySrv(options)), signal);
-  if (hasData(config)) {
+  if (hasMemberData(config)) {
     await checkTokenInUse(config);
     return waitForExit(await program.start({}), signal);
   }
@@ -34,7 +36,7 @@ export async function runBootstrapOnly(
 /** Performs the dry run, and returns the decision and its reasons as lines to print. */
 export async function explainBootstrapOnly(options: BootstrapOptions): Promise<readonly string[]> {
   const { config, logger, signal } = options;
-  if (hasData(config)) return [`start with the data in ${config.dataDir}`];
+  if (hasMemberData(config)) return [`start with the data in ${config.dataDir}`];
   if (config.discoverySrv === "") return [await new OpenJoiner(options).explain()];
   const flags = await resolveSrvSettings(config, logger, signal);
   return [`start with the members in DNS: ${flags["initial-cluster"]}`];
@@ -53,7 +55,7 @@ async function prepareBySrv({
   signal,
 }: BootstrapOptions): Promise<Readonly<Record<string, string>> | undefined> {
   const wasProxy = config.proxy !== "off" && hasProxyData(config);
-  if (hasData(config) || wasProxy) return undefined;
+  if (hasMemberData(config) || wasProxy) return undefined;
   const flags = await resolveSrvSettings(config, logger, signal);
   checkWritable(config.dataDir);
   return flags;

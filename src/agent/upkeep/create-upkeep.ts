@@ -9,7 +9,8 @@ import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { withConnection } from "../abort.ts";
-import type { AgentContext, Upkeep } from "../agent-context.ts";
+import type { Upkeep } from "../agent-context.ts";
+import { keepBackingUp } from "../backup/keep-backing-up.ts";
 import type { AskAgent, ClusterLocation } from "../machine.ts";
 import { openClusterAccess } from "../member/cluster-access.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
@@ -24,15 +25,8 @@ import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-a
 import { runUpkeep, type UpkeepIo } from "./run-upkeep.ts";
 import type { Maintenance } from "./space-keeper.ts";
 
-type KeepBackingUp = (
-  settings: AgentSettings,
-  context: AgentContext,
-  identity: MemberIds,
-  signal: AbortSignal,
-) => Promise<void>;
-
 /** Returns the function that the supervisor calls once for each start of the member. */
-export function createUpkeep(settings: AgentSettings, keepBackingUp: KeepBackingUp): Upkeep {
+export function createUpkeep(settings: AgentSettings): Upkeep {
   return (context, signal) => {
     setMaxListeners(0, signal);
     const io: UpkeepIo = {

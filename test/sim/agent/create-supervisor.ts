@@ -53,16 +53,11 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
     () => time.now,
   );
   return new Supervisor(machine, token, (context, signal) =>
-    runUpkeep(context, createUpkeepPorts(host, process, context, signal), signal),
+    runUpkeep(context, createUpkeepIo(host, process, context, signal), signal),
   );
 }
 
-function createUpkeepPorts(
-  host: Host,
-  process: Process,
-  context: AgentContext,
-  signal: AbortSignal,
-): UpkeepIo {
+function createUpkeepIo(host: Host, process: Process, context: AgentContext, signal: AbortSignal): UpkeepIo {
   const { world, member } = host;
   return {
     readCluster() {

@@ -1,4 +1,5 @@
 /** Finds out whose data a member has, and whether its files prove that it cannot start. */
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Disk } from "#agent/machine.ts";
@@ -175,11 +176,6 @@ function applyPayload(cluster: RaftCluster, payload: EntryPayload): void {
 }
 
 type Folders = Pick<MemberSettings, "dataDir" | "walDir">;
-
-/** Whether the member restarts from its log. @throws EnvironmentError log_gone if it has data but no log. */
-export function hasData(folders: Folders): boolean {
-  return hasMemberData(folders);
-}
 
 /** Whether a proxy has stored its cluster's peer URLs here, and so needs no discovery. */
 export function hasProxyData({ dataDir }: Folders): boolean {
