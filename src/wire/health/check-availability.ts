@@ -227,7 +227,8 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
   const [cause, ...others] = causes;
   if (cause !== undefined) {
     // Founders that are gone or have failed hold their places, so no new machine can complete the founding.
-    const isBlocked = !isMajorityIntact(voters) || voters.every(({ hasFailed }) => hasFailed);
+    const usable = voters.filter((voter) => isIntact(voter) && !voter.hasFailed);
+    const isBlocked = usable.length < getQuorum(voters.length);
     const outlook = voters.length > 0 && isBlocked ? `; ${describeOutlook(situation)}` : "";
     return [{ ...addEffect(effect, cause), advice: cause.advice + outlook }, ...others];
   }

@@ -59,6 +59,12 @@ test("a finding names the effect with its cause, and the same error once for all
   );
 });
 
+test("founders that have failed lead to the guide for a lost quorum once the others are no majority", () => {
+  const advise = (...members: Partial<MemberFacts>[]) => readAdvice(judge(members, { isForming: true }));
+  expect(advise(BAD_FLAG, LEADERLESS)).toContain("lost-quorum");
+  expect(advise(BAD_FLAG, LEADERLESS, LEADERLESS)).not.toContain("lost-quorum");
+});
+
 test("names cost no regular expression each, because anybody can report a hundred of them to a service", () => {
   const compile = vi.spyOn(globalThis, "RegExp");
   onTestFinished(() => compile.mockRestore());
