@@ -8,7 +8,7 @@ import type { RetentionFacts } from "./rules/backups/retention.ts";
 import { type Contact, toContact } from "./rules/contact.ts";
 import type { Lineage } from "./rules/lineage.ts";
 import type { MachineFault, MachineStatus } from "./rules/machine-status.ts";
-import { sharesUrl } from "./rules/membership/decide-join.ts";
+import { sharesUrl } from "./rules/members.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 /** `MachineBackups` implements and explains these methods. */

@@ -10,7 +10,6 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { withConnection } from "./abort.ts";
 import { LocalMachine } from "./local-machine.ts";
-import type { Machine } from "./machine.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import { checkRestart } from "./membership/check-restart.ts";
@@ -20,17 +19,11 @@ import { openFounding } from "./membership/open-founding.ts";
 import { POLL_MS, Replacement } from "./membership/replacement.ts";
 import { type PreparedMachine, pinToken, prepareMachine } from "./prepare-machine.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
+import { formatMemberLabel, sharesUrl } from "./rules/members.ts";
 import { checkVersion } from "./rules/membership/check-version.ts";
-import {
-  decideJoin,
-  describeLiveness,
-  formatMemberLabel,
-  type JoinDecision,
-  sharesUrl,
-} from "./rules/membership/decide-join.ts";
+import { decideJoin, describeLiveness, type JoinDecision } from "./rules/membership/decide-join.ts";
 import { hasUnheardMember } from "./rules/membership/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
-import type { TokenReader } from "./token/token-reader.ts";
 
 /** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
 const SURVEYS_MAX = 10;
@@ -48,15 +41,6 @@ export interface Explanation {
  * @param asksVersion Whether to run the member's program, to compare its version with the cluster's.
  * @throws the errors with which the start would fail.
  */
-function explainStart(
-  machine: Machine,
-  token: TokenReader,
-  signal: AbortSignal,
-  asksVersion: boolean,
-): Promise<Explanation> {
-  return explainStep(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
-}
-
 async function explainStep(
   local: LocalMachine,
   peers: PeersVerdict | undefined,
@@ -193,7 +177,7 @@ async function explainCommand(
   const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
-    return await explainStart(machine, token, signal, asksVersion);
+    return await explainStep(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
   } finally {
     await port.close();
   }

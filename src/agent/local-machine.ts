@@ -23,7 +23,7 @@ import {
   type StoredData,
 } from "./rules/machine-status.ts";
 import { MemberFailures } from "./rules/member-failures.ts";
-import { sharesUrl } from "./rules/membership/decide-join.ts";
+import { sharesUrl } from "./rules/members.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
@@ -114,21 +114,19 @@ export class LocalMachine implements AgentContext {
   };
 
   readonly askAgent: AskAgent = (member) => {
-    const memberId = member.id;
     // Answer locally only while this machine's member runs. While it is down, this disk may be a copy, and a member
     // with the same ID at another address would be the original.
-    if (this.#process !== undefined && this.#identify()?.memberId === memberId) return this.readStatus();
+    if (this.#process !== undefined && this.#identify()?.memberId === member.id) return this.readStatus();
     return this.askOtherAgent(member);
   };
 
   /** Asks at the member's own addresses, even if this machine runs a member with the same ID. */
   readonly askOtherAgent: AskAgent = async (member) => {
     const { agents, contact } = this.machine;
-    const memberId = member.id;
     if (sharesUrl(member, contact)) return undefined;
     const queryAgent = async (address: string): Promise<MachineStatus> => {
       const status = await agents.connect(address, this.#signal).status();
-      if (status.data?.memberId !== memberId) throw new Error(`${address} has another member`);
+      if (status.data?.memberId !== member.id) throw new Error(`${address} has another member`);
       return status;
     };
     const addresses = listAgentAddresses(this.addresses.withPort({ name: "", peerUrls: member.peerUrls }));

@@ -1,4 +1,5 @@
 /** Completes the settings of a machine with a join URL, before anything else uses them. */
+
 import { globSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
@@ -24,8 +25,7 @@ import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import { DryRunFiles } from "./tls/certificate-files.ts";
 import { CertificateKeeper } from "./tls/certificate-keeper.ts";
 import { withOwnCredentials } from "./tls/own-credentials.ts";
-import { findTokenKey, readTokenKey } from "./token/open-token.ts";
-import { tryQueryService } from "./token/token-reader.ts";
+import { findTokenKey, readTokenKey, tryQueryService } from "./token/open-token.ts";
 
 export interface PreparedMachine {
   readonly command: JoinCommand;
@@ -170,7 +170,6 @@ function describeSettings(
 }
 
 /**
- * Decides once, at its start, which token an agent belongs to.
  * Reads the join URL once and stores it in the settings, so that editing its file for the next start does not change a
  * running agent's key. If the URL is damaged, it names no token, so the machine stays with the token that it remembers
  * and keeps all its state.

@@ -1,4 +1,5 @@
 /** Implements `Disk` with a real data directory. The methods are described there. */
+
 import {
   accessSync,
   constants,
@@ -38,14 +39,16 @@ import { JOB_MEMORY_MIB, runBackupJob, runJob } from "./backup/jobs/run-job.ts";
 import type { BuildOptions, Disk } from "./machine.ts";
 import {
   type DataLocation,
+  explainDiskError,
   findExistingFolder,
   getAgentFolder,
   listAside,
   locateAside,
   locateStaged,
+  withDiskErrors,
 } from "./member/data/data-location.ts";
 import { statData } from "./member/data/member-files.ts";
-import { clearData, explainDiskError, moveDurably, withDiskErrors } from "./member/data/move-data-aside.ts";
+import { clearData, moveDurably } from "./member/data/move-data-aside.ts";
 import { hasUnusedLog, readData, readIdentity } from "./member/data/read-data.ts";
 import { readStateFile, writeStateFile } from "./member/data/state-file.ts";
 import type { AgentState } from "./rules/agent-state.ts";

@@ -112,8 +112,8 @@ const TIMEOUT_MS = 2000;
 const URLS_MAX = 16;
 
 /**
- * Finds out from the outside how a member without an agent is protected, by calling it without a certificate.
- * Implements `MemberNetwork.observeProtection`. @param derived The sides on which `access` trusts the derived CA.
+ * Implements `MemberNetwork.observeProtection`, for a member without an agent.
+ * @param derived The sides on which `access` trusts the derived CA.
  */
 export async function observeProtection(
   { peerUrls, clientUrls }: Pick<ReportedMember, "peerUrls" | "clientUrls">,

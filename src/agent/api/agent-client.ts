@@ -13,6 +13,7 @@ import { finishRequest, startRequest } from "#wire/client/http-request.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { formatId, toNumericId } from "#wire/proto/member-id.ts";
 import type { AgentNetwork } from "../machine.ts";
+import { STAYS_OPEN_MS } from "../member/peer-probe.ts";
 import { type AgentApi, NoAnswerError } from "../rules/agent-api.ts";
 import type { PeerProbeResult } from "../rules/machine-survey.ts";
 import { CALL_BACK_RESULT, ERROR_BODY, GREETING, LISTED_BACKUP, MACHINE_STATUS } from "../rules/schemas.ts";
@@ -191,14 +192,12 @@ type ProbeTls = Pick<CallerTls, "options" | "hasOwnCa">;
 
 /** A member that takes longer to respond counts as listening, which is the safe assumption. */
 const PROBE_TIMEOUT_MS = 2000;
-/** A port forwarder accepts connections for a dead member, but closes them within this time. */
-const STAYS_OPEN_MS = 300;
 const LISTENING: PeerProbeResult = { type: "listening" };
 
 /**
- * Finds out whether a member may be running at a peer URL, without relying on its agent.
- * Probes a peer URL, and never rejects. It sends its request even if the server's certificate is invalid, because a
- * member with an expired certificate still accepts writes over its old connections.
+ * Finds out whether a member may be running at a peer URL, without relying on its agent. It never rejects. It sends its
+ * request even if the server's certificate is invalid, because a member with an expired certificate still accepts
+ * writes over its old connections.
  * @param tls Undefined if the caller has no certificate.
  */
 export async function probePeer(

@@ -1,4 +1,5 @@
 /** Steps 1 and 2 of a recovery, which `quorate status` shares: find the machines, and ask each of them. */
+
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { Announcement, Report } from "#wire/signed/messages.ts";
@@ -13,6 +14,7 @@ import type {
   MachineSurvey,
   PeerProbeResult,
 } from "../rules/machine-survey.ts";
+import { compareNames } from "../rules/members.ts";
 
 /** The maximum number of addresses to ask, so that no response can make the search endless. */
 const TARGETS_MAX = 1024;
@@ -105,11 +107,9 @@ export async function findMachines({
   await Promise.all([...addresses.filter(isNew).map(queryAgent), visit(contacts)]);
   signal.throwIfAborted();
   const byName = (a: AnsweringMachine, b: AnsweringMachine): number =>
-    NAMES.compare(a.name, b.name) || NAMES.compare(a.instance, b.instance);
+    compareNames(a.name, b.name) || compareNames(a.instance, b.instance);
   return { machines: [...machines.values()].toSorted(byName), failures, peers };
 }
-
-const NAMES = new Intl.Collator("en", { numeric: true });
 
 function listContacts({ data, contacts, lineage, attempts }: MachineStatus): readonly Contact[] {
   return [

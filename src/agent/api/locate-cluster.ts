@@ -1,15 +1,16 @@
 /** Finds the members of a join URL's cluster: from this machine's agent, from the token's report, or from the other agents. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
-import { isSecure } from "../member/cluster-access.ts";
-import { type Contact, listAgentAddresses } from "../rules/contact.ts";
+import { type Contact, isSecure, listAgentAddresses } from "../rules/contact.ts";
 import { chooseCluster } from "../rules/health/cluster-status.ts";
 import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { MachineSurvey } from "../rules/machine-survey.ts";
+import { listVoters } from "../rules/members.ts";
 import { findMachines, type MachineHints, readHints } from "./find-machines.ts";
 import type { AgentAccess } from "./operator-access.ts";
 
@@ -143,6 +144,6 @@ function explainAbsence(
  * plain text by blocking a port.
  */
 export function listClientUrls({ members }: ClusterMembers): readonly string[] {
-  const urls = members.filter(({ isLearner }) => !isLearner).flatMap(({ clientUrls }) => clientUrls);
+  const urls = listVoters(members).flatMap(({ clientUrls }) => clientUrls);
   return [...new Set(urls.some(isSecure) ? urls.filter(isSecure) : urls)].toSorted();
 }

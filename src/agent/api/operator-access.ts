@@ -1,4 +1,5 @@
 /** Chooses the certificates with which an operator's command calls the agents and the members. */
+
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
@@ -6,12 +7,12 @@ import type { ClientTls } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentNetwork } from "../machine.ts";
 import {
-  isSecure,
   type MemberCredentials,
   type OperatorAccess,
   openClientAccess,
   openOperatorAccess,
 } from "../member/cluster-access.ts";
+import { isSecure } from "../rules/contact.ts";
 import { AgentClient } from "./agent-client.ts";
 import { findLocalAgent, type LocalAgent, openRecordedKey } from "./local-agent.ts";
 import type { PortRecord } from "./port-record.ts";
@@ -94,9 +95,8 @@ export interface MemberAccess extends OperatorAccess {
 }
 
 /**
- * Chooses the credentials with which an operator's command calls the members' client URLs.
- * Uses the certificate files from the flags, or else the local agent's files, or else derives a certificate from the
- * secret.
+ * Chooses the credentials for the members' client URLs: the certificate files from the flags, or else the local agent's
+ * files, or else a certificate derived from the secret.
  * @throws the same errors as `openOperatorAccess`.
  */
 export async function openMemberAccess(

@@ -106,7 +106,6 @@ function respond(c: Context, { isReady, reason }: Readiness): Response {
 }
 
 /**
- * Lets any number of callers share work that runs at a limited rate.
  * Wraps `run`, so that each caller gets the result of a run that began after its call. A cache would be quicker, but it
  * could tell a script that has just stopped one machine that it is safe to stop another.
  * @param intervalMs The minimum time between the starts of two runs. Runs never overlap.

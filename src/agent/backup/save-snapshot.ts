@@ -1,4 +1,5 @@
 /** Copies a member's snapshot to a local file, so that a slow destination does not hold the member's read transaction open. */
+
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
@@ -6,8 +7,8 @@ import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { KV, Maintenance, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
+import { KV, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
 import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";
@@ -72,11 +73,11 @@ function checkRoom({ folder, copies }: SharedDisk, bytes: number): void {
 }
 
 const CALL_TIMEOUT_MS = 5000;
-const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
 
 /**
- * Reads a cluster's current revision and term.
- * Makes a linearizable read, so a later snapshot of this member has every write of the earlier terms. @throws EtcdError
+ * Reads the revision and the term. The read is linearizable, so a later snapshot of this member has every write of the
+ * earlier terms.
+ * @throws EtcdError
  */
 export async function readClusterHead(
   member: MemberConnection,

@@ -9,6 +9,7 @@ import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { isSecure } from "../rules/contact.ts";
 import type { MemberIds } from "../rules/machine-status.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 
@@ -115,7 +116,6 @@ function parseUser({ user, password }: MemberCredentials): ConnectionOptions["us
   throw new UsageError(`user ${JSON.stringify(user)} has no password`, { advice: "set ETCDCTL_PASSWORD" });
 }
 
-export const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
 const isAutomatic = ({ autoTls, certFile }: TlsFlags): boolean => autoTls && certFile === "";
 
 /** Matches the TLS errors of Go and OpenSSL. After a failed handshake, a gRPC status has only this text to go by. */
@@ -125,11 +125,11 @@ const WILDCARD_URL = /^https?:\/\/(?:0\.0\.0\.0|\[::\]):/;
 /** Classifies the error of a gRPC call to the client URL `url`. */
 export function classifyClientFailure(error: unknown, url?: string): AccessFailure {
   const message = getErrorMessage(error);
-  const text = url === undefined ? message : `${url}: ${message}`;
-  if (message === RPC_ERRORS.noLeader.message) return { cause: "no-leader", text };
-  if (TLS_FAILURE.test(message)) return { cause: "client-certificate", text };
+  const detail = url === undefined ? message : `${url}: ${message}`;
+  if (message === RPC_ERRORS.noLeader.message) return { cause: "no-leader", text: detail };
+  if (TLS_FAILURE.test(message)) return { cause: "client-certificate", text: detail };
   const isWrong = error instanceof WrongMemberError || WILDCARD_URL.test(url ?? "");
-  return { cause: isWrong ? "wrong-address" : "unreachable", text };
+  return { cause: isWrong ? "wrong-address" : "unreachable", text: detail };
 }
 
 /** Classifies an error from `requestMember`, whose cause is the socket's error. */

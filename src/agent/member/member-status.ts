@@ -141,10 +141,6 @@ export function openPeerPort({ listenPeerUrls, advertisePeerUrls, peerTls }: Mem
   return new OwnPort(listenPeerUrls, advertisePeerUrls, [toKeyPair(peerTls)]);
 }
 
-function toKeyPair(flags: TlsFlags): KeyPairFiles {
-  return { certFile: flags.clientCertFile || flags.certFile, keyFile: flags.clientKeyFile || flags.keyFile };
-}
-
 async function readMetrics(
   url: string,
   host: string,
@@ -198,4 +194,8 @@ function describeFailure({ error, certFile }: Extract<PortFailure, { type: "fail
     problem: `the agent cannot read its member ${presented}: ${error.problem}`,
     advice: "set ETCDCTL_CERT and ETCDCTL_KEY to a client certificate from the CA in --trusted-ca-file",
   };
+}
+
+function toKeyPair(flags: TlsFlags): KeyPairFiles {
+  return { certFile: flags.clientCertFile || flags.certFile, keyFile: flags.clientKeyFile || flags.keyFile };
 }

@@ -1,4 +1,5 @@
 /** Sends requests to the client port or the peer port of this machine's member, and never to another machine. */
+
 import { networkInterfaces } from "node:os";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
@@ -9,6 +10,7 @@ import { ConnectionPool } from "#wire/client/http-request.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
 import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
+import { isSecure } from "../rules/contact.ts";
 
 /** A connection is kept for this long, because a TLS handshake costs more than the request. */
 const IDLE_MS = 30_000;
@@ -100,10 +102,6 @@ export class OwnPort {
   }
 }
 
-function isSecure(url: string): boolean {
-  return parseDialTarget(url)?.secure === true;
-}
-
 /**
  * Turns a listen URL into URLs that we can dial. For a wildcard with TLS, loopback alone is not enough, because etcd
  * compares a peer's source address with its certificate.
@@ -113,7 +111,7 @@ function toLocalUrls(
   advertised: readonly string[],
 ): readonly string[] {
   if (scheme.startsWith("unix") || !WILDCARDS.has(host)) return [text];
-  const local = scheme === "https" ? listLocalAddresses() : [];
+  const local = scheme === "https" ? listExternalAddresses() : [];
   const preferred = local.filter((address) =>
     advertised.some((url) => parseDialTarget(url)?.host === address),
   );
@@ -121,7 +119,7 @@ function toLocalUrls(
   return hosts.map((each) => `${scheme}://${joinHostPort(each, port)}`);
 }
 
-function listLocalAddresses(): readonly string[] {
+function listExternalAddresses(): readonly string[] {
   try {
     const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
     return all.filter(({ internal, scopeid }) => !internal && !scopeid).map(({ address }) => address);

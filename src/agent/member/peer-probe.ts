@@ -24,7 +24,7 @@ const REQUEST_TIMEOUT_MS = 2000;
 const HASH_TIMEOUT_MS = 120_000;
 const DIAL_TIMEOUT_MS = 1000;
 /** A port forwarder accepts connections for a dead member, but closes them within this time. */
-const STAYS_OPEN_MS = 300;
+export const STAYS_OPEN_MS = 300;
 
 export class PeerProbe {
   readonly #access: ClusterAccess;
@@ -51,7 +51,7 @@ export class PeerProbe {
     );
   }
 
-  /** Returns the views of the peers that respond. */
+  /** Returns the member lists of the peers that respond. */
   async readMemberLists(urls: readonly string[]): Promise<readonly ClusterMembers[]> {
     const answers = await Promise.all(urls.map((url) => this.readMembers(url)));
     return answers.filter((answer) => "members" in answer);

@@ -10,7 +10,7 @@ import type { AgentNetwork, Machine } from "../machine.ts";
 import { type CallBackRequest, type CallBackResult, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { listVoters, sharesUrl } from "../rules/membership/decide-join.ts";
+import { listVoters, sharesUrl } from "../rules/members.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import type { VoterProbeResult } from "../rules/membership/watch-learner.ts";
 import type { ProbeLearner } from "./replacement.ts";
@@ -167,7 +167,7 @@ export function createLearnerProbe(
 ): ProbeLearner {
   return async (learner, seen) => {
     const request = { name: learner.name, peerUrls: learner.peerUrls, instance: machine.instance, clusterId };
-    const voters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
+    const voters = listVoters(seen.members).filter(({ id }) => seen.answering.has(id));
     const queryVoter = async (
       voter: ReportedMember,
       scope: AbortSignal,

@@ -6,7 +6,7 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection, withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/membership/decide-join.ts";
+import { sharesUrl } from "../rules/members.ts";
 import {
   decideRestart,
   type OwnData,
@@ -109,16 +109,16 @@ async function evaluateRestart(
 
 function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string | undefined): OwnData {
   const isOwn = memberId !== undefined && clusterId === targetId;
-  if (damage !== undefined) return { type: "damaged", reason: damage, nodeId: isOwn ? memberId : undefined };
+  if (damage !== undefined)
+    return { type: "damaged", reason: damage, memberId: isOwn ? memberId : undefined };
   assert(clusterId !== undefined && memberId !== undefined, () => "intact data has IDs");
-  return { type: "member", clusterId, nodeId: memberId };
+  return { type: "member", clusterId, memberId };
 }
 
 /**
- * Finds the new addresses of a member's peers. If a member and all its peers have moved, neither side can dial the
- * other until the member updates its URLs.
- * Returns the other members' peer URLs from the list of a cluster that has called this machine's agent. Returns
- * undefined if that cluster does not have this member, or if the member still runs at its listed address.
+ * Returns the other members' peer URLs from the list of a cluster that has called this machine's agent. If a member and
+ * all its peers have moved, that is the only way for it to find them. Returns undefined if that cluster does not have
+ * this member, or if the member still runs at its listed address.
  */
 export async function findMovedPeers(
   { machine, data, askOtherAgent }: LocalMachine,

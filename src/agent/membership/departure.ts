@@ -5,7 +5,7 @@
 
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
 import {
   decideLeave,
   type LeaderSurvey,

@@ -11,12 +11,12 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterLocation, OpenCluster } from "../machine.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
-import { listVoters } from "../rules/membership/decide-join.ts";
+import { listMemberPeerUrls, listVoters } from "../rules/members.ts";
 import { LEFT_KEY } from "../rules/membership/join-record.ts";
 import type { Admission, JoinLock, Survey } from "../rules/membership/survey.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";
-import { isSameMemberList, listMemberPeerUrls, verifyMember } from "./verify-member.ts";
+import { isSameMemberList, verifyMember } from "./verify-member.ts";
 
 export class EtcdCluster implements OpenCluster {
   readonly #location: ClusterLocation;
@@ -54,7 +54,7 @@ export class EtcdCluster implements OpenCluster {
       reach[at]?.views.some((view) => isSameMemberList(view.members, members)),
     );
     const [versions, counted] = await Promise.all([
-      probe.readVersions(listVoters({ members: agreeing })),
+      probe.readVersions(listVoters(agreeing)),
       probe.readTraffic(agreeing, agents),
     ]);
     // Drop the metrics of a member that claims to lead, unless the verified member names it as the leader.

@@ -28,13 +28,13 @@ import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
 import type { NonceMark } from "../rules/agent-state.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/membership/decide-join.ts";
+import { listMemberPeerUrls, sharesUrl } from "../rules/members.ts";
 import { createWaitLog, type JoinClock, type JoinLogger } from "../rules/wait-log.ts";
 
 /** The pause between reads grows with the time since the token last changed: one second after two minutes. */
 const POLL = { minMs: 500, maxMs: 15_000, quietPerPause: 120 };
-/** The pause doubles with each failed request. The service can ask for a longer one, up to a limit. */
-const RETRY = { minMs: 1000, maxMs: 30_000, askedMaxMs: 300_000 };
+/** The pause doubles with each failed request. The service can ask for a longer one. */
+const RETRY = { minMs: 1000, maxMs: 30_000 };
 const LOST_FOUNDERS =
   "; if most founders are lost or have registered a wrong address, get a new join URL with `quorate new --signed`";
 
@@ -193,7 +193,7 @@ export class Founding {
     if (outside === undefined && isListed && isSameProtection(own.protection, this.#self.protection))
       return { type: "wait", reason: `${count}: ${formatNames(registrations)}` };
     // If a founder already runs, then either the token was completed just now or the service has lost registrations.
-    if ((await this.#io.probe.readMemberLists(listFounderUrls(registrations))).length > 0)
+    if ((await this.#io.probe.readMemberLists(listMemberPeerUrls(registrations))).length > 0)
       return toWaitForReport(`only ${count}, but one of them already runs`);
     this.#io.token.checkClock();
     if (outside !== undefined) throw this.#createWindowError(descriptor, outside, count);
@@ -213,7 +213,7 @@ export class Founding {
   ): Promise<InitialCluster | string> {
     const token = deriveFoundingToken(this.#io.token.key.token, registrations);
     const names = registrations.map(({ name }) => name);
-    const urls = listFounderUrls(registrations);
+    const urls = listMemberPeerUrls(registrations);
     if (new Set(names).size < names.length || new Set(urls).size < urls.length)
       return "the discovery service lists a name or a peer URL twice";
     if (new Set(registrations.map(({ nonce }) => nonce)).size < registrations.length)
@@ -226,7 +226,7 @@ export class Founding {
     const { report } = this.#io.token;
     const reported = report === undefined ? [] : [report];
     const probed = await this.#io.probe.readMemberLists([
-      ...new Set([...urls, ...reported.flatMap(({ members }) => listFounderUrls(members))]),
+      ...new Set([...urls, ...reported.flatMap(({ members }) => listMemberPeerUrls(members))]),
     ]);
     // Other parts of the agent read the token too, so a report may have arrived during the probe.
     const latest = this.#io.token.report;
@@ -338,7 +338,7 @@ export class Founding {
 
   #getPauseMs(): number {
     const { clock, token } = this.#io;
-    const askedMs = Math.min(token.retryAfterMs ?? 0, RETRY.askedMaxMs);
+    const askedMs = token.retryAfterMs ?? 0;
     if (this.#failures > 0) return Math.max(askedMs, computeBackoffMs(this.#failures, RETRY));
     return Math.min(POLL.maxMs, Math.max(POLL.minMs, (clock.now() - this.#change.atMs) / POLL.quietPerPause));
   }
@@ -387,5 +387,4 @@ function toWaitForReport(reason: string, advice = ""): FoundingStep {
 
 const toMemberValue = ({ name, peerUrls }: Registrant): string => formatMemberValue(name, peerUrls);
 const formatNames = (all: readonly Registrant[]): string => all.map(({ name }) => name).join(", ");
-const listFounderUrls = (all: readonly Registrant[]): string[] => all.flatMap(({ peerUrls }) => peerUrls);
 const formatIsoTime = (ms: number): string => new Date(ms).toISOString();

@@ -11,7 +11,7 @@ import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { classifyClientFailure } from "../member/cluster-access.ts";
-import { listVoters } from "../rules/membership/decide-join.ts";
+import { listVoters } from "../rules/members.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 import {
   getAlarmAdvice,
@@ -116,7 +116,7 @@ export class MemberLink {
   ): Leadership {
     return {
       leaderId: this.memberId,
-      voters: listVoters({ members }).map(({ id }) => id),
+      voters: listVoters(members).map(({ id }) => id),
       answering,
       leavingId,
       moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId: toNumericId(targetId) }),

@@ -9,8 +9,9 @@ import type { AgentContext } from "../agent-context.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
 import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
 import type { DataStatus } from "../rules/machine-status.ts";
+import { listVoters, sharesUrl } from "../rules/members.ts";
 import { checkStoredVersion, checkVersion } from "../rules/membership/check-version.ts";
-import { type JoinDecision, listVoters, sharesUrl } from "../rules/membership/decide-join.ts";
+import type { JoinDecision } from "../rules/membership/decide-join.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import { checkQuota } from "../rules/space.ts";
 import { checkReachable } from "./call-back.ts";
@@ -56,7 +57,7 @@ export class NewcomerChecks {
     const { machine, addresses, askAgent } = this.#context;
     await this.checkSettings(seen);
     if (step === "full") return;
-    const others = listVoters(seen)
+    const others = listVoters(seen.members)
       .filter((voter) => seen.answering.has(voter.id) && !sharesUrl(voter, machine.contact))
       .map((voter) => addresses.withPort(voter));
     const [statuses] = await Promise.all([
@@ -115,7 +116,7 @@ export class NewcomerChecks {
       return { protection: await this.#network.observeProtection(member), isObserved: true };
     };
     const voters = await Promise.all(
-      listVoters({ members }).map(async (member) => ({
+      listVoters(members).map(async (member) => ({
         name: member.name || member.peerUrls.join(","),
         ...(mayQuery(member) && (await queryProtection(member))),
         plainSides: SIDES.filter((side) => listRemoteUrls(member[`${side}Urls`]).some(isPlainUrl)),

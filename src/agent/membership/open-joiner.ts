@@ -147,10 +147,9 @@ function toFullResult(cluster: InitialCluster): Extract<MemberStart, { type: "fu
 const READ_MS = 2000;
 
 /**
- * Stops the members of an existing cluster from using a new open token, with which other machines would found a second
- * cluster.
- * Throws if the token is incomplete and does not list this member. It only checks at the member's first start with that
- * token. Otherwise anybody with the URL could block the member's restarts.
+ * Throws if the token is incomplete and does not list this member, because other machines would then found a second
+ * cluster with it. It only checks at the member's first start with that token. Otherwise anybody with the URL could
+ * block the member's restarts.
  * @throws RefusedError token_unused
  */
 export async function checkTokenInUse(config: NodeConfig): Promise<void> {

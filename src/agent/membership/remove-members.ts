@@ -17,7 +17,7 @@ import { classifyClientFailure, type OperatorAccess, openMember } from "../membe
 import { readCluster } from "../member/read-cluster.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
+import { formatMemberLabel, listVoters } from "../rules/members.ts";
 import type { LeaderSurvey } from "../rules/membership/decide-leave.ts";
 import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/join-record.ts";
 import { parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
@@ -128,7 +128,7 @@ export class LeaderCluster implements ShrinkingCluster {
       this.#leaderId = seen.leaderId;
       if (seen.leaderId === this.link.memberId) {
         const healthy = await this.#findHealthy();
-        const isComplete = listVoters(seen).every(({ id }) => healthy.has(id));
+        const isComplete = listVoters(seen.members).every(({ id }) => healthy.has(id));
         return {
           ...seen,
           healthy,
@@ -178,7 +178,7 @@ export class LeaderCluster implements ShrinkingCluster {
 
   async #connect(): Promise<void> {
     this.#drop(this.#link?.connection);
-    const voters = listVoters({ members: this.#members });
+    const voters = listVoters(this.#members);
     const leader = voters.filter(({ id }) => id === this.#leaderId);
     this.#leaderId = undefined;
     const attempts = (leader.length > 0 ? leader : voters).map((member) => this.#connectAndVerify(member));
@@ -262,9 +262,8 @@ export class LeaderCluster implements ShrinkingCluster {
 }
 
 /**
- * Finds the cluster size that `quorate leave` must maintain.
- * Returns the largest size that the report or any member's agent knows. The agents are asked because the service may
- * show an old report with a smaller size. Never rejects.
+ * Returns the size that `quorate leave` must maintain: the largest that the report or any member's agent knows. The
+ * agents are asked because the service may show an old report with a smaller size. Never rejects.
  */
 export async function confirmSize(
   network: AgentNetwork,

@@ -8,16 +8,14 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "../rules/members.ts";
 import {
   decideJoin,
   decidePromotion,
   decideStalledRemoval,
   findJoiningLearner,
-  formatMemberLabel,
   type JoinDecision,
-  listVoters,
   type Newcomer,
-  sharesUrl,
 } from "../rules/membership/decide-join.ts";
 import type { JoinRecord } from "../rules/membership/join-record.ts";
 import { type AssessedSurvey, assessSurvey, hasUnheardMember } from "../rules/membership/liveness.ts";
@@ -135,7 +133,7 @@ export class Replacement {
   /** Completes this machine's join after its member has started, and retries until no step is left. */
   async finish(self: Registrant): Promise<void> {
     const wait = createWaitLog(this.#logger, this.#clock.now, "waiting to become a voting member");
-    const attempt = (): Promise<boolean> => this.tryFinish(self).then(() => true);
+    const attempt = (): Promise<boolean> => this.#tryFinish(self).then(() => true);
     const { now } = this.#clock;
     const quickUntilMs = now() + PROMOTION.quickForMs;
     const sleep = (ms: number): Promise<void> =>
@@ -144,7 +142,7 @@ export class Replacement {
   }
 
   /** One attempt of `finish`. @throws EnvironmentError if a step is left. */
-  async tryFinish(self: Registrant): Promise<void> {
+  async #tryFinish(self: Registrant): Promise<void> {
     if (findJoiningSelf(self, await this.#surveyWithLearner()) === undefined) return;
     await withClusterLock(this.#cluster, async (lock) => {
       const seen = await this.survey();
@@ -267,7 +265,7 @@ export class Replacement {
   async #promote(member: ReportedMember, seen: AssessedSurvey, lock: JoinLock): Promise<void> {
     const { record } = seen;
     if (member.isLearner) {
-      const answeringVoters = listVoters(seen).filter(({ id }) => seen.answering.has(id));
+      const answeringVoters = listVoters(seen.members).filter(({ id }) => seen.answering.has(id));
       const differs =
         member.id !== this.#comparedId && (await this.#cluster.hasDifferentKeys(member, answeringVoters));
       this.#differingId = differs ? member.id : undefined;
@@ -285,7 +283,7 @@ export class Replacement {
     // Keep the record's voter count while a voter does not respond, because that voter's removal may still be in
     // flight.
     const voters =
-      listVoters(seen).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
+      listVoters(seen.members).filter(({ id }) => seen.answering.has(id)).length + (member.isLearner ? 1 : 0);
     await lock.write(
       record !== undefined && voters < record.voters ? { ...record, step: "done" } : undefined,
     );
@@ -354,7 +352,7 @@ function buildJoinRecord(
   { name, peerUrls, size }: Newcomer,
   seen: AssessedSurvey,
 ): JoinRecord {
-  const voters = Math.max(listVoters(seen).length, seen.record?.voters ?? 0);
+  const voters = Math.max(listVoters(seen.members).length, seen.record?.voters ?? 0);
   return { step, name, peerUrls, voters: voters > size ? voters : 0 };
 }
 

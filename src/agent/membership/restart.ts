@@ -2,9 +2,9 @@
 
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { hasMoved } from "../rules/members.ts";
 import {
   decideRestart,
-  hasMoved,
   type RestartDecision,
   type ReturningMachine,
   rejectCopiedDisk,
@@ -53,7 +53,7 @@ export class Restart {
     const self = this.#self;
     const { listMembers, isServing } = this.#io;
     const { data } = self;
-    if (data.type === "damaged") return this.#decideBySurvey(await this.#survey(), data.nodeId);
+    if (data.type === "damaged") return this.#decideBySurvey(await this.#survey(), data.memberId);
     const members = await listMembers(data.clusterId);
     if (data.clusterId !== self.clusterId) {
       // The data is from another cluster than the token's. Start anyway if that cluster runs, because it may need this
@@ -61,24 +61,25 @@ export class Restart {
       if (members !== undefined || (await listMembers(self.clusterId)) === undefined) return START;
       return decideRestart(self, await this.#survey());
     }
-    const own = members?.find(({ id }) => id === data.nodeId);
+    const own = members?.find(({ id }) => id === data.memberId);
     if (members === undefined) return START;
     // In a dry run, a missing log is no problem: the learner may be running and still receiving it.
     if (own !== undefined && !hasMoved(own, self))
-      return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#survey(), data.nodeId) : START;
+      return self.lacksLog && !isDry ? this.#decideBySurvey(await this.#survey(), data.memberId) : START;
     if (own !== undefined && (await isServing(own))) return rejectCopiedDisk(own);
     const first = await this.#survey();
     if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
-    if (!first.members.some(({ id }) => id === data.nodeId)) return this.#decideBySurvey(first, data.nodeId);
+    if (!first.members.some(({ id }) => id === data.memberId))
+      return this.#decideBySurvey(first, data.memberId);
     return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
   }
 
   async #decideBySurvey(
     seen: AssessedSurvey | undefined,
-    nodeId: string | undefined,
+    memberId: string | undefined,
   ): Promise<RestartDecision> {
-    const isRemoved = nodeId !== undefined && seen?.members.every(({ id }) => id !== nodeId) === true;
-    const hasLeft = isRemoved && (await this.#io.cluster.hasLeft(nodeId));
+    const isRemoved = memberId !== undefined && seen?.members.every(({ id }) => id !== memberId) === true;
+    const hasLeft = isRemoved && (await this.#io.cluster.hasLeft(memberId));
     return decideRestart({ ...this.#self, hasLeft }, seen);
   }
 
@@ -115,7 +116,7 @@ export class Restart {
         // if the original is the leader and no other member serves its counters.
         const answering = new Set(
           [...survey.answering].filter(
-            (id) => data.type !== "member" || id !== data.nodeId || survey.traffic.has(id),
+            (id) => data.type !== "member" || id !== data.memberId || survey.traffic.has(id),
           ),
         );
         // Leave out the agents' word, because an original that keeps exiting is no less dangerous while it runs.

@@ -37,7 +37,7 @@ export class StuckLeader {
   /** Passes on the result or the error of `change`, and moves the leadership if the leader seems stuck. */
   async watch<T>(change: Promise<T>, leadership: Leadership): Promise<T> {
     const { leaderId, voters, answering, leavingId } = leadership;
-    const situation = `${leaderId} ${voters.map(String).toSorted().join()}`;
+    const situation = `${leaderId} ${voters.toSorted().join()}`;
     const sinceMs = this.#rejected?.situation === situation ? this.#rejected.sinceMs : this.#now();
     this.#rejected = undefined;
     try {

@@ -19,15 +19,14 @@ import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { formatMemberLabel } from "../rules/membership/decide-join.ts";
+import { formatMemberLabel, hasMoved, listMemberPeerUrls } from "../rules/members.ts";
 import { decideMove, findDisplacedPeers, isParked } from "../rules/membership/decide-move.ts";
-import { hasMoved } from "../rules/membership/decide-restart.ts";
 import { JOIN_RECORD_KEY } from "../rules/membership/join-record.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import { callAgent, requestCallBack } from "./call-back.ts";
 import { withClusterErrors } from "./member-link.ts";
 import { POLL_MS } from "./replacement.ts";
-import { listMemberPeerUrls, type MemberSearch, verifyMember } from "./verify-member.ts";
+import { type MemberSearch, verifyMember } from "./verify-member.ts";
 
 const TIMEOUT_MS = 5000;
 /**

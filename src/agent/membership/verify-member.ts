@@ -12,7 +12,7 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import { type ClusterAccess, classifyClientFailure, openMember } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { isLocalUrl } from "../rules/contact.ts";
-import { formatMemberLabel, listVoters } from "../rules/membership/decide-join.ts";
+import { formatMemberLabel, listMemberPeerUrls, listVoters } from "../rules/members.ts";
 import { type AccessFailure, explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 
 /** The maximum number of URLs to contact from one list. */
@@ -79,8 +79,8 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   }
   // Count the voters that respond, because an etcd that was restarted without a quorum does not even report that it has
   // no leader.
-  const answering = listVoters({ members: agreeing }).length;
-  const voters = listVoters({ members: current }).length;
+  const answering = listVoters(agreeing).length;
+  const voters = listVoters(current).length;
   if (!isMajority(answering, voters)) {
     const text = `only ${answering} of ${voters} voting members answer${answering === 1 ? "s" : ""}`;
     const rejections = listFailures(views).filter(({ cause }) => cause === "peer-certificate");
@@ -157,7 +157,7 @@ async function listCandidates(
     // If the agent of a leader that hangs does not answer, two members claim to lead.
     return (first.get(id)?.isLeader ? 2 : 0) + (id === search.leaderId ? 1 : 0);
   };
-  const voters = listVoters({ members }).toSorted((a, b) => rank(b) - rank(a));
+  const voters = listVoters(members).toSorted((a, b) => rank(b) - rank(a));
   let now = first;
   const isHeard = ({ id }: ReportedMember): boolean => {
     const observers = [...first].filter(([observerId]) => observerId !== id);
@@ -175,7 +175,7 @@ async function listCandidates(
     if (heard[0] === voters[0] || (isOver && heard.length > 0)) return heard;
     if (isOver) {
       // Followers hear only from the leader, so they cannot vouch for each other, but they do show who leads.
-      const leader = listVoters({ members: current }).find(isHeard);
+      const leader = listVoters(current).find(isHeard);
       if (leader !== undefined) throw explainUnreachableLeader(leader, views);
       fail(`no other member hears from ${voters.map(formatMemberLabel).join(" or ")}`);
     }
@@ -214,10 +214,6 @@ function toFingerprint(members: readonly ReportedMember[]): string {
     .map((fields) => JSON.stringify(fields))
     .toSorted()
     .join();
-}
-
-export function listMemberPeerUrls(members: readonly Pick<ReportedMember, "peerUrls">[]): readonly string[] {
-  return members.flatMap(({ peerUrls }) => peerUrls);
 }
 
 function fail(reason: string, advice?: string): never {

@@ -2,12 +2,13 @@
  * Follows an attempt, and then the growth of the new cluster. The operator's command only watches, so it can be
  * interrupted at any point.
  */
+
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";
 import { isServing, type MachineStatus } from "../rules/machine-status.ts";
 import type { AnsweringMachine } from "../rules/machine-survey.ts";
-import { sharesUrl } from "../rules/membership/decide-join.ts";
+import { sharesUrl } from "../rules/members.ts";
 import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
 import { joinNames } from "./format-plan.ts";
 

@@ -1,4 +1,5 @@
 /** Formats the plan that the operator reads before an irreversible step: a short table, and a few sentences. Pure. */
+
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { Report } from "#wire/signed/messages.ts";
@@ -7,6 +8,7 @@ import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing } from "../rules/machine-status.ts";
 import { type AnsweringMachine, describeSilence, type MachineSurvey } from "../rules/machine-survey.ts";
+import { compareNames } from "../rules/members.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
@@ -68,7 +70,7 @@ export function formatSources(
       `taken at ${formatTime(backup.time)}`,
     ]);
   }
-  const silent = decision.silent.toSorted((a, b) => a.label.localeCompare(b.label, "en", { numeric: true }));
+  const silent = decision.silent.toSorted((a, b) => compareNames(a.label, b.label));
   for (const member of silent)
     rows.push([
       mark(false, member.label),

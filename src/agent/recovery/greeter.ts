@@ -2,13 +2,14 @@
  * Regularly exchanges greetings with the other machines' agents. Through these greetings, agents learn each other's
  * ports, end a freeze, and fence the members of a replaced cluster (step 8 of a recovery).
  */
+
 import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { applyGreeting, type Greeting, type GreetingChannel } from "../rules/agent-state.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
-import { hasMoved } from "../rules/membership/decide-restart.ts";
+import { hasMoved, listVoters } from "../rules/members.ts";
 
 /**
  * The pause between two calls to one address: while this machine is frozen, while both members serve in the same
@@ -107,7 +108,7 @@ export class Greeter {
     if (data?.state !== "intact" || data.clusterId === clusterId) return false;
     // If this token has ever followed the data's cluster, the data is not foreign. The caller may then just be a new
     // machine that a forged report has misled.
-    return generation() !== undefined || data.members.filter(({ isLearner }) => !isLearner).length === 1;
+    return generation() !== undefined || listVoters(data.members).length === 1;
   }
 
   /**

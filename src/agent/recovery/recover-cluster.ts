@@ -13,6 +13,7 @@ import { NoAnswerError } from "../rules/agent-api.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../rules/machine-survey.ts";
+import { listVoters } from "../rules/members.ts";
 import type { Attempt } from "../rules/recovery/attempt.ts";
 import { createOrder, type FullPlan } from "../rules/recovery/confirm-plan.ts";
 import { planRecovery, type RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
@@ -179,7 +180,7 @@ function chooseSettleMs(
     { data }: AnsweringMachine,
     counts: (machine: AnsweringMachine) => boolean,
   ): boolean => {
-    const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+    const voters = listVoters(data?.members);
     const up = voters.filter(
       ({ id }) =>
         machines.some((each) => each.data?.memberId === id && counts(each)) ||
@@ -209,7 +210,7 @@ async function reportHealthy(
   io.print(
     `Nothing to recover: ${name} has a quorum in cluster ${data?.clusterId}. See \`quorate status\`, or go back to a backup with \`quorate restore\`.`,
   );
-  const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const voters = listVoters(data?.members);
   // An earlier command may have been interrupted while the machines were joining.
   if (lineage?.clusterId === data?.clusterId && voters.length < size)
     await followGrowth(io, machine, machines, []);

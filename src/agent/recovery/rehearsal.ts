@@ -1,7 +1,8 @@
 /**
  * Tries what this machine would have to do after a recovery's commit, whether it starts the new cluster or joins it. The
- * plan checks everything else, because that depends on the chosen machine (`rules/turnover/check-joins.ts`).
+ * plan checks everything else, because that depends on the chosen machine (`rules/recovery/check-joins.ts`).
  */
+
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { checkReachable } from "../membership/call-back.ts";
@@ -9,7 +10,7 @@ import { checkNoProxy, tryProgram } from "../membership/newcomer-checks.ts";
 import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import { sharesUrl } from "../rules/membership/decide-join.ts";
+import { sharesUrl } from "../rules/members.ts";
 
 export class Rehearsal {
   readonly #local: LocalMachine;

@@ -72,8 +72,8 @@ const SILENT_TIMEOUT_MS = 300;
 const SILENT_MAX = 64;
 
 /**
- * Keeps an agent behind a firewall, or on a dead machine, from delaying every round of status queries.
- * Wraps a query so that it waits only briefly for an agent that was silent last time.
+ * Wraps a query so that it waits only briefly for an agent that was silent last time. Otherwise an agent behind a
+ * firewall, or on a dead machine, would delay every round.
  * @param query Never rejects, and returns undefined for a silent agent. The returned function does the same.
  */
 export function skipSilentAgents<M extends { readonly id: string }, A>(

@@ -6,7 +6,7 @@ import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "./lineage.ts";
 import { hasLeader, type MachineStatus } from "./machine-status.ts";
 import { listData } from "./machine-survey.ts";
-import { hasMoved } from "./membership/decide-restart.ts";
+import { hasMoved } from "./members.ts";
 
 /** An election or a normal start takes less time than this. */
 export const ELECTION_MS = 5000;

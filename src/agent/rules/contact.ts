@@ -32,8 +32,12 @@ export function isLocalUrl(url: string): boolean {
   return LOCAL_URL.test(url);
 }
 
+export function isSecure(url: string): boolean {
+  return /^(?:https|unixs):/.test(url);
+}
+
 export function isPlainUrl(url: string): boolean {
-  return !/^(?:https|unixs):/.test(url);
+  return !isSecure(url);
 }
 
 /**

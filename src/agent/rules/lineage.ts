@@ -82,7 +82,6 @@ export function comparePositions(a: LogPosition, b: LogPosition): number {
 }
 
 /**
- * Decides whether a recovered cluster takes over the token.
  * Returns the fields of the cluster's first report, or undefined if it already has the token or must leave it alone.
  * Two clusters cannot keep taking the token from each other, because the winner's report has at least the loser's
  * generation or names the loser as replaced.

@@ -3,7 +3,7 @@
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { listAgentAddresses } from "./contact.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "./machine-status.ts";
-import { sharesUrl } from "./membership/decide-join.ts";
+import { sharesUrl } from "./members.ts";
 
 export interface MachineSurvey {
   /** Each machine that has answered appears once. They are sorted by name. */

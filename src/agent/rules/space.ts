@@ -10,7 +10,8 @@ import { getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
 import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
-import { findJoiningLearner, formatMemberLabel } from "./membership/decide-join.ts";
+import { formatMemberLabel } from "./members.ts";
+import { findJoiningLearner } from "./membership/decide-join.ts";
 import type { JoinRecord } from "./membership/join-record.ts";
 
 /** Another member of the cluster, as it is right now. */
@@ -201,10 +202,9 @@ export class RevisionHistory {
 }
 
 /**
- * Rejects a joining machine whose quota is too small, because its learner would raise the NOSPACE alarm for the whole
- * cluster.
- * Throws if the cluster's database does not fit this machine's quota. A machine with the same quota as the voters
- * always passes, because a full cluster must still be able to replace members.
+ * Throws if the cluster's database does not fit this machine's quota, because its member would raise the NOSPACE alarm
+ * for the whole cluster. A machine with the same quota as the voters always passes, because a full cluster must still
+ * be able to replace members.
  * @throws RefusedError incompatible
  */
 export function checkQuota(quotaBytes: number, voters: readonly MemberStatus[]): void {

@@ -9,8 +9,7 @@ import { createAbortableClock } from "../abort.ts";
 import type { AgentSettings, AgentTokenSettings } from "../member/settings/agent-settings.ts";
 import { listLocalAddresses, type StartContext } from "../member/settings/find-address.ts";
 import { type DefaultsRecord, writeDefaultsRecord } from "../member/settings/previous-run.ts";
-import { findTokenKey, readTokenKey, toPreviousSettings } from "../token/open-token.ts";
-import { tryQueryService } from "../token/token-reader.ts";
+import { findTokenKey, readTokenKey, toPreviousSettings, tryQueryService } from "../token/open-token.ts";
 import { CertificateFiles, type CertificateHosts, listCertificateHosts } from "./certificate-files.ts";
 
 const ROUND_MS = 5000;

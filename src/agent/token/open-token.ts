@@ -1,4 +1,5 @@
 /** Connects an agent's settings to its signed token. */
+
 import { parseProxy, parseTokenUrl } from "#client/http/token-url.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
@@ -6,6 +7,7 @@ import { SignedToken } from "#client/signed/signed-token.ts";
 import { isExpectedError, RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
+import { withScope } from "../abort.ts";
 import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";
 
 /**
@@ -63,4 +65,30 @@ function readToken({ joinUrl, previousJoinUrl, secretFile, name }: AgentTokenSet
       advice: "if it is the right one, restart `quorate join`",
     },
   );
+}
+
+const TIMEOUT_MS = 5000;
+
+/**
+ * Queries the discovery service, with a timeout, for information that a machine can also start without. Returns
+ * undefined if the service fails or is slow, or if the join URL is damaged.
+ * @throws the signal's reason.
+ */
+export function tryQueryService<T>(
+  settings: AgentTokenSettings,
+  signal: AbortSignal,
+  query: (token: SignedToken) => Promise<T>,
+): Promise<T | undefined> {
+  return withScope(signal, async (scope, interrupt) => {
+    const timer = setTimeout(interrupt, TIMEOUT_MS);
+    try {
+      return await query(openToken(settings, scope));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!scope.aborted && !isExpectedError(error)) throw error;
+      return undefined;
+    } finally {
+      clearTimeout(timer);
+    }
+  });
 }

@@ -1,14 +1,12 @@
 /** The one object through which an agent reads and changes its token. It never goes back to an older report. */
+
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import type { VerifiedState } from "#client/signed/verify-state.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
-import { withScope } from "../abort.ts";
-import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { Contact } from "../rules/contact.ts";
-import { openToken } from "./open-token.ts";
 import type { ReportMemory } from "./report-memory.ts";
 
 /** A longer Retry-After is shortened, so that a wrong one cannot cut the machine off. */
@@ -130,30 +128,4 @@ export class TokenReader implements SignedTokenCalls {
     this.onChange();
     return state;
   }
-}
-
-const TIMEOUT_MS = 5000;
-
-/**
- * Queries the discovery service for optional information, which a machine can also start without.
- * Runs `query` with a timeout. Returns undefined if the service fails or is slow, or if the join URL is damaged.
- * @throws the signal's reason.
- */
-export function tryQueryService<T>(
-  settings: AgentTokenSettings,
-  signal: AbortSignal,
-  query: (token: SignedToken) => Promise<T>,
-): Promise<T | undefined> {
-  return withScope(signal, async (scope, interrupt) => {
-    const timer = setTimeout(interrupt, TIMEOUT_MS);
-    try {
-      return await query(openToken(settings, scope));
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!scope.aborted && !isExpectedError(error)) throw error;
-      return undefined;
-    } finally {
-      clearTimeout(timer);
-    }
-  });
 }

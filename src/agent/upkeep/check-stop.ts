@@ -28,8 +28,8 @@ async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<S
   const isMember = own.data?.state === "intact";
   // A spare has no member list of its own, so it takes the machines to ask from the report.
   const members = (isMember ? getOwnCluster(own) : local.token.report)?.members ?? [];
-  const queryAgent = ({ id, peerUrls }: ReportedMember): Promise<MachineStatus | undefined> =>
-    id === own.data?.memberId ? Promise.resolve(own) : local.askOtherAgent({ id, peerUrls });
+  const queryAgent = (member: ReportedMember): Promise<MachineStatus | undefined> =>
+    member.id === own.data?.memberId ? Promise.resolve(own) : local.askOtherAgent(member);
   return withScope(signal, async (scope) => {
     const { sleep } = local.machine.clock(scope);
     const timeout = sleep(RESPONSE_TIMEOUT_MS).then(

@@ -22,8 +22,6 @@ const GRACE_MS = 6000;
  * due.
  */
 const DUE_GRACE_MS = 2 * CHECK_MS;
-/** A longer Retry-After is shortened, so that a wrong one cannot stop the reports. */
-const PAUSE_MS_MAX = 300_000;
 /** A failure that may pass by itself, such as an election or etcd's start, is logged only after this long. */
 const LOG_AFTER_MS = 10_000;
 
@@ -78,8 +76,7 @@ export async function keepReporting(
     } catch (error) {
       if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
       if (error instanceof EnvironmentError) checkAt = Math.min(checkAt, now + GRACE_MS);
-      if (error.code === "service_unavailable")
-        pausedUntil = now + Math.min(reporter.token.retryAfterMs ?? 0, PAUSE_MS_MAX);
+      if (error.code === "service_unavailable") pausedUntil = now + (reporter.token.retryAfterMs ?? 0);
       if (error.code !== "learner_not_ready") failures.add(error, now);
     }
     await sleep(POLL_MS);

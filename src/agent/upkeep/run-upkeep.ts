@@ -24,7 +24,8 @@ import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
 import { hasLeader, type MemberIds } from "../rules/machine-status.ts";
-import { hasMoved, isMovedLearner } from "../rules/membership/decide-restart.ts";
+import { hasMoved } from "../rules/members.ts";
+import { isMovedLearner } from "../rules/membership/decide-restart.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
@@ -229,14 +230,14 @@ class UpkeepRun {
   #keepSpace({ identity, location }: ListedMember): Promise<never> {
     const { machine, askAgent } = this.#context;
     const io = this.#io;
-    const spacePorts = {
+    const spaceIo = {
       memberId: identity.memberId,
       maintenance: io.openMaintenance(identity),
       readCluster: () => io.readCluster(identity),
       openCluster: () => machine.openMembers(askAgent, this.#signal).openCluster(location),
       random: () => io.random(),
     };
-    return new SpaceKeeper(this.#context, spacePorts, this.#signal).run();
+    return new SpaceKeeper(this.#context, spaceIo, this.#signal).run();
   }
 
   #watchHealing(location: ClusterLocation): Promise<void> {
@@ -349,8 +350,8 @@ async function watchHealing(
 const LEARNER_POLL_MS = 5000;
 
 /**
- * Lets the leader's agent remove a learner that makes no progress, even if no other machine is waiting to join.
- * Runs until the signal aborts. It only polls its own member until that member is the leader and lists a learner.
+ * Removes learners that make no progress, even if no other machine is waiting to join, until the signal aborts. It only
+ * polls its own member until that member is the leader and lists a learner.
  * @throws RefusedError, or the signal's reason.
  */
 async function removeStalledLearners(

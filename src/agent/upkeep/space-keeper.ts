@@ -19,8 +19,9 @@ import {
   type MachineStatus,
   type MemberStatus,
 } from "../rules/machine-status.ts";
-import { formatMemberLabel, sharesUrl } from "../rules/membership/decide-join.ts";
-import { type Survey } from "../rules/membership/survey.ts";
+import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
+import { isReachable } from "../rules/membership/liveness.ts";
+import type { Survey } from "../rules/membership/survey.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import {
   checkRoomForCopy,
@@ -290,7 +291,7 @@ export class SpaceKeeper {
       .filter(({ id }) => id !== this.#io.memberId)
       .map(async (member) => ({
         member,
-        isRunning: seen.answering.has(member.id) || seen.listening.has(member.id),
+        isRunning: isReachable(member.id, seen),
         status: await this.#context.askAgent(member),
       }));
     return { others: await Promise.all(asked), seen };

@@ -1,7 +1,7 @@
 /** `quorate credentials`: gives an application its own certificate, so that it never needs the join URL. */
 
 import { type LocatedCluster, listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
-import { isSecure } from "#agent/member/cluster-access.ts";
+import { isSecure } from "#agent/rules/contact.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";

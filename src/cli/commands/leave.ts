@@ -4,7 +4,7 @@ import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/a
 import { readStateFile } from "#agent/member/data/state-file.ts";
 import { confirmSize, removeMembers } from "#agent/membership/remove-members.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
-import { formatMemberLabel } from "#agent/rules/membership/decide-join.ts";
+import { formatMemberLabel } from "#agent/rules/members.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

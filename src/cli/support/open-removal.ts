@@ -3,8 +3,9 @@
 import type { LocalAgent } from "#agent/api/local-agent.ts";
 import { listClientUrls } from "#agent/api/locate-cluster.ts";
 import { explainCertificates, openMemberAccess } from "#agent/api/operator-access.ts";
-import { isSecure, type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
+import { type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import type { Removal } from "#agent/membership/remove-members.ts";
+import { isSecure } from "#agent/rules/contact.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { printNote } from "./command.ts";
 

@@ -1,6 +1,7 @@
 /** The child process that `runJob` starts. It takes one request and responds, and the agent then kills it. */
+
 import { flushCompileCache } from "node:module";
-import { explainDiskError } from "#agent/member/data/move-data-aside.ts";
+import { explainDiskError } from "#agent/member/data/data-location.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { startThread } from "#lib/start-thread.ts";
 import {

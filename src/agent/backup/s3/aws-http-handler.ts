@@ -208,10 +208,9 @@ subscribe("http.client.request.created", (message) => {
 });
 
 /**
- * Limits the requests for a machine's or a container's credentials and region. The S3 library sends them with
- * `node:http` and accepts no handler for them, so we find them through Node's diagnostics channel.
- * Runs `work`, and rejects as soon as one of its requests exceeds a limit. The library would swallow that error, and
- * only say that it found nothing.
+ * Runs `work`, and rejects as soon as a request for a machine's or a container's credentials or region exceeds a limit.
+ * The S3 library would swallow that error, and only say that it found nothing. It sends these requests with `node:http`
+ * and accepts no handler for them, so we find them through Node's diagnostics channel.
  */
 export function guardMetadataRequests<T>(work: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => void guarded.run(reject, work).then(resolve, reject));

@@ -1,7 +1,12 @@
-/** Where a machine keeps its member's data, the data that it has moved aside or staged, and the agent's own files. */
+/**
+ * Where a machine keeps its member's data, the data that it has moved aside or staged, and the agent's own files. It
+ * also explains the errors of that disk.
+ */
+
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage, isExpectedError } from "#lib/errors.ts";
 
 /** A data directory. An empty `walDir` means `member/wal`. */
 export interface DataLocation {
@@ -70,4 +75,25 @@ export function getTlsPaths(folder: string): TlsPaths {
     server: join(folder, "server.pem"),
     root: join(folder, "root.pem"),
   };
+}
+
+/**
+ * Runs `work`, and turns a system error into EnvironmentError data_dir.
+ * @param action The words after "cannot" in the error message.
+ */
+export function withDiskErrors<T>(action: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw explainDiskError(action, error);
+  }
+}
+
+/** Turns a system error into EnvironmentError data_dir, and returns any other error unchanged. */
+export function explainDiskError(action: string, cause: unknown): unknown {
+  if (isExpectedError(cause) || getErrorCode(cause) === "") return cause;
+  return new EnvironmentError("data_dir", `cannot ${action}: ${getErrorMessage(cause)}`, {
+    advice: "check the free space and the permissions of --data-dir and --wal-dir",
+    cause,
+  });
 }

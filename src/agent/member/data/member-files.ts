@@ -1,4 +1,5 @@
 /** Finds the snapshot, the database and the part of the log from which a member would start. */
+
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EMPTY_LOG, type LogPosition } from "#agent/rules/lineage.ts";
@@ -12,9 +13,8 @@ import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import type { Entry } from "#raft/message.ts";
-import type { DataLocation } from "./data-location.ts";
+import { type DataLocation, withDiskErrors } from "./data-location.ts";
 import { readDatabaseFile } from "./database-file.ts";
-import { withDiskErrors } from "./move-data-aside.ts";
 import { StoredLog } from "./stored-log.ts";
 
 export interface MemberFiles {

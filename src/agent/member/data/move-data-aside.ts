@@ -1,9 +1,10 @@
 /** Empties a member's data directory without deleting anything. */
+
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { EnvironmentError, getErrorCode, getErrorMessage, isExpectedError } from "#lib/errors.ts";
+import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
@@ -69,25 +70,4 @@ function findUnfinished(location: DataLocation, wal: string): string | undefined
 export function moveDurably(from: string, to: string): void {
   renameSync(from, to);
   for (const folder of new Set([dirname(to), dirname(from)])) syncPath(folder);
-}
-
-/**
- * Runs `work`, and turns a system error into EnvironmentError data_dir.
- * @param action The words after "cannot" in the error message.
- */
-export function withDiskErrors<T>(action: string, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    throw explainDiskError(action, error);
-  }
-}
-
-/** Turns a system error into EnvironmentError data_dir, and returns any other error unchanged. */
-export function explainDiskError(action: string, cause: unknown): unknown {
-  if (isExpectedError(cause) || getErrorCode(cause) === "") return cause;
-  return new EnvironmentError("data_dir", `cannot ${action}: ${getErrorMessage(cause)}`, {
-    advice: "check the free space and the permissions of --data-dir and --wal-dir",
-    cause,
-  });
 }

@@ -24,9 +24,8 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { MemberSettings } from "../settings/agent-settings.ts";
-import type { DataLocation } from "./data-location.ts";
+import { type DataLocation, explainDiskError } from "./data-location.ts";
 import { type MemberFiles, openMemberFiles, statDatabase } from "./member-files.ts";
-import { explainDiskError } from "./move-data-aside.ts";
 import { StoredLog } from "./stored-log.ts";
 
 /**

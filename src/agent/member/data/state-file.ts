@@ -8,8 +8,8 @@ import { AGENT_STATE } from "#agent/rules/schemas.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { getAgentFolder } from "./data-location.ts";
-import { moveDurably, withDiskErrors } from "./move-data-aside.ts";
+import { getAgentFolder, withDiskErrors } from "./data-location.ts";
+import { moveDurably } from "./move-data-aside.ts";
 
 const FILE = "state.json";
 

@@ -208,10 +208,9 @@ const PROBES_PER_TIMEOUT = 6;
 const PROBE = { method: "GET", path: "/raft/probing", responseBytesMax: 4096 } as const;
 
 /**
- * The agent's watchdog, which tells a member that hangs from one that is only starting, busy or without a quorum. Waits
- * until a member that has responded before has been silent for `timeoutMs`. A rejection, for example of an expired
- * certificate, shows that the member is alive. So do writes to disk, because a node may block until a defragmentation
- * has finished.
+ * Waits until a member that has responded before has been silent for `timeoutMs`, which is how the watchdog tells a
+ * hang from a start or a lost quorum. A rejection, for example of an expired certificate, shows that the member is
+ * alive. So do writes to disk, because a node may block until a defragmentation has finished.
  * @returns false if `signal` aborts first.
  */
 export async function detectHang(

@@ -151,7 +151,6 @@ function readPs(pid: number): string {
 }
 
 /**
- * Keeps a second agent away from a data directory.
  * Takes the agent's lock, stops any member that an earlier agent has left behind, and then runs `work`.
  * @throws EnvironmentError data_dir_in_use
  */

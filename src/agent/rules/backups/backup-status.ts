@@ -14,7 +14,7 @@ export interface BackupStatus {
 }
 
 /** The part of `MachineStatus` that the rule needs. */
-interface MachineBackups {
+interface BackupFacts {
   readonly backup?: BackupStatus | undefined;
   readonly takesBackups: boolean;
   readonly time: number;
@@ -24,7 +24,7 @@ interface MachineBackups {
  * Whether the next backup is too late. A machine that no longer has `--backup-to` is overdue at once, because no backup
  * is going to come.
  */
-export function isBackupOverdue({ backup, takesBackups, time }: MachineBackups): boolean {
+export function isBackupOverdue({ backup, takesBackups, time }: BackupFacts): boolean {
   if (backup === undefined) return false;
   return !takesBackups || time > backup.dueAt + getGraceMs(backup.intervalMs);
 }

@@ -116,7 +116,7 @@ function selectPerPeriod<Backup extends BackupInfo>(
 }
 
 /** An operator has this long to repeat a restore that has failed. */
-const HELD_MS = 7 * 86_400_000;
+const HELD_MS = WEEK_MS;
 /** Beyond this number of held backups, the earliest is released. One restore holds two. */
 const HELD_MAX = 16;
 

@@ -18,6 +18,7 @@ import { listAgentAddresses } from "../contact.ts";
 import { isReplaced } from "../lineage.ts";
 import { isServing, type MachineFault } from "../machine-status.ts";
 import { type AnsweringMachine, listData, type MachineSurvey } from "../machine-survey.ts";
+import { compareNames } from "../members.ts";
 import { nameSource } from "../recovery/choose-source.ts";
 import { listOpenAttempts, uniqueBy } from "../recovery/known-clusters.ts";
 import { formatTime } from "../recovery/recovery-request.ts";
@@ -96,7 +97,7 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
     clusterId: view.clusterId,
     size: view.size,
     lastBackup: Math.max(...backups) || undefined,
-    rows: rows.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })),
+    rows: rows.toSorted((a, b) => compareNames(a.name, b.name)),
     findings: hasAnswers ? findings : own,
     rotation,
   };

@@ -1,4 +1,5 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
+
 import type { Announcement, Report, ReportedMember } from "#wire/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type MachineSurvey,
   type SilentMember,
 } from "../machine-survey.ts";
+import { compareNames } from "../members.ts";
 
 export interface TokenHints {
   readonly report?: Pick<Report, "clusterId" | "members" | "health" | "lastBackup"> | undefined;
@@ -47,7 +49,7 @@ export function toClusterStatus(survey: MachineSurvey, { report, size }: TokenHi
   return {
     ...survey,
     clusterId: cluster?.clusterId,
-    members: cluster?.members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })) ?? [],
+    members: cluster?.members.toSorted((a, b) => compareNames(a.name, b.name)) ?? [],
     silent: cluster === undefined ? [] : findSilentMembers(survey, cluster),
     // Agents learn of a resize later than the token does, but a token learns of a recovery later than the agents do.
     size:

@@ -9,7 +9,7 @@ import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "../lineage.ts";
 import { BOTH_JOIN_URLS, isServing, toMemberEvidence } from "../machine-status.ts";
 import { type AnsweringMachine, describeSilence, type SilentMember } from "../machine-survey.ts";
-import { sharesUrl } from "../membership/decide-join.ts";
+import { listVoters, sharesUrl } from "../members.ts";
 import { checkRoomForCopy } from "../space.ts";
 import { type ClusterStatus, findMembership, type TokenHints } from "./cluster-status.ts";
 
@@ -162,7 +162,7 @@ function checkAddress(machine: AnsweringMachine, view: ClusterStatus): Cause | u
     return undefined;
   const running = view.machines.filter(({ member, activity }) => member || activity.type === "starting");
   // The member dials the addresses in its own list, which may be older than that of the others.
-  const voters = (machine.data?.members ?? []).filter(({ isLearner }) => !isLearner);
+  const voters = listVoters(machine.data?.members);
   const unmoved = voters.filter((voter) =>
     running.some((each) => findMembership(each, view)?.id === voter.id && sharesUrl(each, voter)),
   );

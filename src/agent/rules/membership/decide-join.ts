@@ -9,6 +9,7 @@ import type { Registrant } from "#client/registration/rules.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "../members.ts";
 import { type AssessedSurvey, isReachable } from "./liveness.ts";
 import type { Survey } from "./survey.ts";
 import { getStallLimitMs } from "./watch-learner.ts";
@@ -33,7 +34,7 @@ export type JoinDecision = { readonly reason: string } & (
 );
 
 /**
- * Chooses a newcomer's next step from one observation of the cluster.
+ * Chooses a newcomer's next step from one survey of the cluster.
  * @param isAddRejected Whether the cluster has just rejected this machine's addition because a member is down.
  */
 export function decideJoin(self: Newcomer, seen: AssessedSurvey, isAddRejected: boolean): JoinDecision {
@@ -52,7 +53,7 @@ export function decideJoin(self: Newcomer, seen: AssessedSurvey, isAddRejected: 
     return { type: mayChange ? "wait" : full, reason: describeDuplicate(duplicate, self, seen) };
   }
 
-  const voters = listVoters(seen);
+  const voters = listVoters(seen.members);
   const size = Math.max(self.size, seen.record?.voters ?? 0);
   const hasVacancy = voters.length < size;
   const count = `${voters.length} of ${size} voting members`;
@@ -187,19 +188,6 @@ export function describeLiveness(member: ReportedMember, seen: AssessedSurvey): 
   return isReachable(member.id, seen)
     ? `${label} is stuck: its peer port is open, but no member hears from it`
     : `${label} does not answer, and no member hears from it`;
-}
-
-/** Returns `NAME (ID)`. A member that has never started has no name, so its peer URLs are used instead. */
-export function formatMemberLabel({ id, name, peerUrls }: ReportedMember): string {
-  return `${name || peerUrls.join(",")} (${id})`;
-}
-
-export function sharesUrl(a: Pick<ReportedMember, "peerUrls">, b: Pick<ReportedMember, "peerUrls">): boolean {
-  return a.peerUrls.some((url) => b.peerUrls.includes(url));
-}
-
-export function listVoters({ members }: Pick<Survey, "members">): readonly ReportedMember[] {
-  return members.filter(({ isLearner }) => !isLearner);
 }
 
 /**

@@ -3,8 +3,9 @@
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { findJoiningLearner, formatMemberLabel, listVoters } from "./decide-join.ts";
-import { type Survey } from "./survey.ts";
+import { compareNames, formatMemberLabel, listVoters } from "../members.ts";
+import { findJoiningLearner } from "./decide-join.ts";
+import type { Survey } from "./survey.ts";
 
 /** The survey that an operator's command can make with the client URLs alone, through the leader. */
 export interface LeaderSurvey extends Pick<Survey, "members" | "record" | "alarm"> {
@@ -52,8 +53,8 @@ export function decideLeave(goal: LeaveGoal, seen: LeaderSurvey, isUrgent: boole
   if (learner !== undefined && !isUrgent)
     return { type: "wait", reason: `learner ${formatMemberLabel(learner)} is joining` };
 
-  const others = listVoters(seen).filter(({ id }) => id !== member.id);
-  const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(compareNames);
+  const others = listVoters(seen.members).filter(({ id }) => id !== member.id);
+  const healthy = others.filter(({ id }) => seen.healthy.has(id)).toSorted(compareByName);
   const [successor] = healthy;
   if (successor === undefined || !isMajority(healthy.length, others.length))
     return { type: "reject", reason: explainQuorumLoss(member, others, healthy) };
@@ -76,7 +77,7 @@ function holdForCopies(
   seen: LeaderSurvey,
 ): LeaveDecision | undefined {
   if (wantedSize === undefined) return undefined;
-  const voters = listVoters(seen);
+  const voters = listVoters(seen.members);
   const others = voters.filter(({ id }) => id !== member.id);
   const down = others.filter(({ id }) => !seen.healthy.has(id));
   const copies = others.length - down.length;
@@ -111,11 +112,11 @@ function holdForCopies(
  * name sorts last, as a StatefulSet does.
  */
 function findSurplusMember(size: number, seen: LeaderSurvey): ReportedMember | undefined {
-  const voters = listVoters(seen);
+  const voters = listVoters(seen.members);
   const learner = findJoiningLearner(seen);
   if (voters.length >= size && learner !== undefined) return learner;
   if (voters.length <= size) return undefined;
-  const sorted = voters.toSorted(compareNames);
+  const sorted = voters.toSorted(compareByName);
   return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
 }
 
@@ -133,5 +134,4 @@ function explainQuorumLoss(
   );
 }
 
-const compareNames = (a: ReportedMember, b: ReportedMember): number =>
-  a.name.localeCompare(b.name, "en", { numeric: true });
+const compareByName = (a: ReportedMember, b: ReportedMember): number => compareNames(a.name, b.name);

@@ -1,8 +1,8 @@
 /** Decides how a running member at a new address corrects the peer URLs in its cluster's member list. Pure. */
+
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
-import { formatMemberLabel, sharesUrl } from "./decide-join.ts";
-import { hasMoved } from "./decide-restart.ts";
+import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
 
 export type MoveDecision =
   | { readonly type: "stay" }

@@ -4,13 +4,14 @@ import type { Registrant } from "#client/registration/rules.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { Descriptor, ReportedMember } from "#wire/signed/messages.ts";
-import { decideJoin, formatMemberLabel, type Newcomer, sharesUrl } from "./decide-join.ts";
+import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
+import { decideJoin, type Newcomer } from "./decide-join.ts";
 import { type AssessedSurvey, isReachable } from "./liveness.ts";
 
 export type OwnData =
-  | { readonly type: "member"; readonly clusterId: string; readonly nodeId: string }
-  /** `nodeId` is set if the data is known to belong to this member of the token's cluster. */
-  | { readonly type: "damaged"; readonly reason: string; readonly nodeId?: string | undefined };
+  | { readonly type: "member"; readonly clusterId: string; readonly memberId: string }
+  /** `memberId` is set if the data is known to belong to this member of the token's cluster. */
+  | { readonly type: "damaged"; readonly reason: string; readonly memberId?: string | undefined };
 
 export interface ReturningMachine extends Newcomer {
   readonly data: OwnData;
@@ -46,16 +47,16 @@ export function decideRestart(self: ReturningMachine, seen: AssessedSurvey | und
     self.rejoin
       ? ({ type: "rejoin", reason: problem } as const)
       : ({ type: "reject", code, problem, advice } as const);
-  const decideAfterRemoval = (nodeId: string): RestartDecision => {
+  const decideAfterRemoval = (memberId: string): RestartDecision => {
     // A service manager may restart a member that has left on purpose. It must not join again, even with `--rejoin`.
     if (self.hasLeft)
-      return { type: "reject", code: "member_removed", removal: "left", ...describeLeft(nodeId) };
-    const problem = `the data belongs to member ${nodeId}, which was removed from the cluster`;
+      return { type: "reject", code: "member_removed", removal: "left", ...describeLeft(memberId) };
+    const problem = `the data belongs to member ${memberId}, which was removed from the cluster`;
     return { ...rejoinOrReject("member_removed", problem), removal: "removed" };
   };
   if (data.type === "damaged") {
-    if (data.nodeId !== undefined && seen?.members.every(({ id }) => id !== data.nodeId))
-      return decideAfterRemoval(data.nodeId);
+    if (data.memberId !== undefined && seen?.members.every(({ id }) => id !== data.memberId))
+      return decideAfterRemoval(data.memberId);
     if (seen !== undefined) return rejoinOrReject("data_damaged", data.reason);
     // Wait instead of exiting, because a recovery needs this agent's status.
     return {
@@ -76,8 +77,8 @@ export function decideRestart(self: ReturningMachine, seen: AssessedSurvey | und
     if (self.isSpare && self.rejoin) return { type: "wait", reason: `${problem}; ${CHECK_SETTINGS}` };
     return { type: "reject", code: "other_cluster", problem, advice: CHECK_SETTINGS };
   }
-  const own = seen.members.find(({ id }) => id === data.nodeId);
-  if (own === undefined) return decideAfterRemoval(data.nodeId);
+  const own = seen.members.find(({ id }) => id === data.memberId);
+  if (own === undefined) return decideAfterRemoval(data.memberId);
   if (!hasMoved(own, self))
     // A learner without a log must join again. After a restart, etcd knows its peers only from its log, so it could not
     // dial them and would never learn of its removal.
@@ -139,12 +140,4 @@ export function isMovedLearner(
   self: Pick<ReportedMember, "peerUrls">,
 ): boolean {
   return listed?.isLearner === true && hasMoved(listed, self);
-}
-
-/** Whether the peer URLs differ, in any order. */
-export function hasMoved(
-  listed: Pick<ReportedMember, "peerUrls">,
-  { peerUrls }: Pick<ReportedMember, "peerUrls">,
-): boolean {
-  return listed.peerUrls.toSorted().join() !== peerUrls.toSorted().join();
 }

@@ -41,17 +41,13 @@ export function parseJoinRecord(text: string): JoinRecord | undefined {
 
 /** Adds an ID to the value of LEFT_KEY. */
 export function withLeft(value: string, id: string): string {
-  return withWord(value, id);
+  const others = value.split(" ").filter((each) => each !== "" && each !== id);
+  return [...others, id].slice(-LEFT_MAX).join(" ");
 }
 
 /** Adds a name to the value of LEFT_NAMES_KEY. */
 export function withLeftName(value: string, name: string): string {
-  return withWord(value, encodeURIComponent(name));
-}
-
-function withWord(value: string, word: string): string {
-  const others = value.split(" ").filter((each) => each !== "" && each !== word);
-  return [...others, word].slice(-LEFT_MAX).join(" ");
+  return withLeft(value, encodeURIComponent(name));
 }
 
 /** Returns the IDs in the value of LEFT_KEY. An application can write that key too, so anything else is ignored. */
@@ -63,8 +59,8 @@ export function parseLeft(value: string): string[] {
 }
 
 /**
- * Explains why an alarm blocks member changes: it stops all writes, so nobody can take the lock that each change needs.
- * Describes the alarm and how to clear it, or returns undefined if there is none.
+ * Describes the alarm and how to clear it, or returns undefined if there is none. An alarm blocks member changes,
+ * because nobody can write the lock.
  * @param errors The errors in a member's status, such as `memberID:8630161756594109333 alarm:NOSPACE `.
  */
 export function getAlarmAdvice(errors: readonly string[]): string | undefined {

@@ -3,6 +3,7 @@
 import { isMajority } from "#lib/quorum.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isServing } from "../machine-status.ts";
+import { listVoters } from "../members.ts";
 import type { Survey } from "./survey.ts";
 import type { LearnerWatch } from "./watch-learner.ts";
 
@@ -134,7 +135,7 @@ function listTrafficChanges(id: string, before: Survey | undefined, now: Survey)
  * leader hears from a majority, so otherwise these are not the counters that we expect.
  */
 function findLeaderWithTraffic({ members, traffic }: Survey): string | undefined {
-  const voters = members.filter(({ isLearner }) => !isLearner);
+  const voters = listVoters(members);
   const [leader, rival] = [...traffic].filter(([, { isLeader }]) => isLeader);
   if (leader === undefined || rival !== undefined) return undefined;
   const [leaderId, { receivedBytes }] = leader;

@@ -1,4 +1,5 @@
 /** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
+
 import { isMajority } from "#lib/quorum.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toContact } from "../contact.ts";
@@ -18,6 +19,7 @@ import {
   type MachineSurvey,
   type SilentMember,
 } from "../machine-survey.ts";
+import { listVoters } from "../members.ts";
 import type { OpenAttempt } from "./attempt.ts";
 import type { ReportHint } from "./recovery-request.ts";
 import { isComplete, type RecoverySource } from "./recovery-source.ts";
@@ -187,8 +189,8 @@ function checkList(
   members: readonly ReportedMember[],
 ): Pick<KnownCluster, "silent" | "decisive"> {
   const silent = findSilentMembers(survey, { clusterId, members });
-  const voters = members.filter(({ isLearner }) => !isLearner);
-  const silentVoters = silent.filter(({ isLearner }) => !isLearner);
+  const voters = listVoters(members);
+  const silentVoters = listVoters(silent);
   const recording = voters.filter(
     ({ id }) => hasDisk(survey.machines, id) && !silent.some((each) => each.id === id),
   );

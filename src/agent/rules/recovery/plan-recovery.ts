@@ -9,6 +9,7 @@ import { isMajority } from "#lib/quorum.ts";
 import { REPORTED_GENERATION_MAX, toGeneration } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../machine-survey.ts";
+import { listVoters } from "../members.ts";
 import type { Attempt } from "./attempt.ts";
 import { checkJoins, findWeakStart, type PlannedJoin } from "./check-joins.ts";
 import { chooseSource, describeConflict, findRival, type RecoveryCommand } from "./choose-source.ts";
@@ -240,7 +241,7 @@ function checkHealthIsKnown(machines: readonly AnsweringMachine[]): RecoveryObst
         problem: `${name} says that its cluster has a leader, but it answers no reads`,
         advice: `check the disk of ${name}, and restart \`quorate join\` there; to recover anyway, choose the data with --from`,
       };
-    const voters = data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+    const voters = listVoters(data?.members);
     const up = voters.filter(({ id }) => running.some((each) => each.data?.memberId === id));
     if (member?.role !== "unknown" || !isMajority(up.length, voters.length)) continue;
     return {

@@ -1,8 +1,10 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
+
 import { isMajority } from "#lib/quorum.ts";
 import { comparePositions, type LogPosition } from "../lineage.ts";
 import { type DataStatus, isKeepingUp, type ListedBackup, type MachineStatus } from "../machine-status.ts";
 import { type AnsweringMachine, listData } from "../machine-survey.ts";
+import { listVoters } from "../members.ts";
 import type { SourceId } from "./recovery-request.ts";
 
 /**
@@ -64,7 +66,7 @@ export function listBackupSources(machines: readonly AnsweringMachine[]): readon
  * @param all The sources of that cluster.
  */
 export function isComplete(source: RecoverySource, all: readonly RecoverySource[]): boolean {
-  const voters = source.data?.members.filter(({ isLearner }) => !isLearner) ?? [];
+  const voters = listVoters(source.data?.members);
   const compared = voters.filter(({ id }) => {
     const copies = all.filter(({ data }) => data?.memberId === id);
     return copies.length > 0 && copies.every((copy) => !hasNewerLog(copy, source));

@@ -1,4 +1,5 @@
 /** Connects `quorate ctl` to the cluster of a join URL. */
+
 import { setMaxListeners } from "node:events";
 import { listClientUrls, locateCluster } from "#agent/api/locate-cluster.ts";
 import {
@@ -7,7 +8,8 @@ import {
   openAgentAccess,
   openMemberAccess,
 } from "#agent/api/operator-access.ts";
-import { classifyClientFailure, isSecure } from "#agent/member/cluster-access.ts";
+import { classifyClientFailure } from "#agent/member/cluster-access.ts";
+import { isSecure } from "#agent/rules/contact.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
 import { createTokenService } from "#client/http/token-service.ts";
 import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";

@@ -1,6 +1,6 @@
 /** Has a running cluster judged by what its client URLs reveal, and reports what doctor could not see there. */
 
-import { formatMemberLabel, sharesUrl } from "#agent/rules/membership/decide-join.ts";
+import { formatMemberLabel, sharesUrl } from "#agent/rules/members.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { plural } from "#lib/plural.ts";
 import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";

@@ -1,6 +1,6 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
-import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/membership/decide-join.ts";
+import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { formatId, withHexId } from "#wire/proto/member-id.ts";
@@ -92,7 +92,7 @@ const formatTcpUrls = (urls: readonly string[]): string =>
     .join(",");
 
 function* assessVoters(members: readonly Member[], size: number): Generator<Finding> {
-  const voters = listVoters({ members: members.map(withHexId) }).length;
+  const voters = listVoters(members).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
   const resize = `run \`quorate token resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);

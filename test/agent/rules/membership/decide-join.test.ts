@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decideJoin, listVoters, type Newcomer, sharesUrl } from "#agent/rules/membership/decide-join.ts";
+import { listVoters, sharesUrl } from "#agent/rules/members.ts";
+import { decideJoin, type Newcomer } from "#agent/rules/membership/decide-join.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type AssessedSurvey, assessSurvey, type Liveness } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
@@ -134,7 +135,7 @@ const situations = fc.record({
 test("a machine is added only to a vacancy, with no learner and no member of its name or address", () => {
   const property = fc.property(situations, ({ self, seen, isAddRefused: isAddRejected }) => {
     fc.pre(describeDecision(self, seen, isAddRejected) === "add");
-    expect(listVoters(seen).length).toBeLessThan(self.size);
+    expect(listVoters(seen.members).length).toBeLessThan(self.size);
     expect(
       seen.members.filter((each) => each.isLearner || each.name === self.name || sharesUrl(each, self)),
     ).toEqual([]);
@@ -147,7 +148,7 @@ test("a voter is removed only after the full silence, and while no learner is jo
     const decision = decideJoin(self, seen, isAddRejected);
     fc.pre(decision.type === "remove" && !decision.member.isLearner);
     expect([DEAD, silent(9000)]).toContainEqual(seen.liveness.get(decision.member.id));
-    expect(listVoters(seen)).toEqual(seen.members);
+    expect(listVoters(seen.members)).toEqual(seen.members);
   });
   fc.assert(property, { numRuns: 300 });
 });

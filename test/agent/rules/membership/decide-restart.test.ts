@@ -19,7 +19,7 @@ const member = (id: number, url = `http://m${id}:2380`): ReportedMember => ({
   isLearner: false,
 });
 const MEMBERS = [member(1), member(2), member(3)];
-const OWN = { type: "member", clusterId: "7", nodeId: "3" } as const;
+const OWN = { type: "member", clusterId: "7", memberId: "3" } as const;
 const DAMAGED = { type: "damaged", reason: "the log is damaged" } as const;
 
 function seen(members: readonly ReportedMember[], answering: readonly string[] = ["1", "2"]) {
