@@ -10,6 +10,7 @@ import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts"
 import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
 import { type GrpcCallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
+import { retryCall } from "#wire/client/retry-call.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
@@ -163,16 +164,18 @@ class GrpcDiscovery implements DiscoveryRpc {
     timeoutMs = this.#config.requestTimeoutMs,
   ): Promise<T> {
     const { endpoints } = this.#config;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await call({ endpoint: endpoints[this.#current], timeoutMs, metadata: METADATA });
-      } catch (error) {
-        if (!(error instanceof RpcError)) throw error;
-        if (error.message === RPC_ERRORS.authFailed.message) throw this.#createLoginError(error);
-        if (!UNANSWERED.includes(error.code)) throw error;
-        this.#switchEndpoint();
-        if (attempt >= endpoints.length) throw error;
-      }
+    const attempt = (): Promise<T> =>
+      call({ endpoint: endpoints[this.#current], timeoutMs, metadata: METADATA });
+    const failOver = ({ code }: RpcError, attempts: number): boolean => {
+      if (!UNANSWERED.includes(code)) return false;
+      this.#switchEndpoint();
+      return attempts < endpoints.length;
+    };
+    try {
+      return await retryCall(attempt, { failOver });
+    } catch (error) {
+      const isWrongPassword = error instanceof RpcError && error.message === RPC_ERRORS.authFailed.message;
+      throw isWrongPassword ? this.#createLoginError(error) : error;
     }
   }
 

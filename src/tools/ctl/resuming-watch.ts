@@ -1,8 +1,9 @@
 /** A watch that resumes at the next revision after a lost connection. Source: etcd `client/v3/watch.go`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { canReopen, type GrpcClient } from "#wire/client/grpc-client.ts";
+import type { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { GrpcClientStream } from "#wire/client/grpc-client-stream.ts";
+import { canReopen } from "#wire/client/retry-call.ts";
 import {
   newWatchCreateRequest,
   newWatchRequest,

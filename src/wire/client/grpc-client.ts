@@ -3,7 +3,6 @@
  * why it does not use grpc-js. Source: etcd `client/v3/client.go`, `client/v3/retry_interceptor.go`.
  */
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { getErrorMessage } from "#lib/errors.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import { Auth } from "../proto/gen/rpc.ts";
@@ -16,6 +15,7 @@ import {
   GrpcClientStream,
   UnprocessedError,
 } from "./grpc-client-stream.ts";
+import { retryCall } from "./retry-call.ts";
 
 export interface GrpcClientOptions extends GrpcChannelOptions {
   readonly endpoints: readonly string[];
@@ -48,12 +48,6 @@ const RETRY_MS = 25;
 const SEND_BYTES_MAX = 2 * 1024 * 1024;
 /** `grpc-timeout` has at most eight digits. A longer timeout is enforced only by the client. */
 const TIMEOUT_MS_MAX = 99_999_999;
-const EXPIRED_TOKEN: readonly string[] = [
-  RPC_ERRORS.invalidAuthToken.message,
-  RPC_ERRORS.authOldRevision.message,
-];
-/** The messages of the errors that logging in again may fix. */
-export const NEEDS_LOGIN: readonly string[] = [...EXPIRED_TOKEN, RPC_ERRORS.userEmpty.message];
 
 export class GrpcClient {
   readonly #options: GrpcClientOptions;
@@ -102,33 +96,31 @@ export class GrpcClient {
       throw new RpcError(Code.resourceExhausted, message);
     }
     const deadline = computeDeadline(options);
-    let mayLogIn = user !== undefined && method.path !== Auth.Authenticate.path;
     let channels = this.#selectChannels(options);
-    for (let attempt = 1; ; attempt++) {
-      let usedChannel: GrpcChannel | undefined;
-      try {
-        const stream = await this.#open(method, options, deadline, channels);
-        usedChannel = channels.find(({ isReady }) => isReady);
-        return await stream.exchange(bytes);
-      } catch (error) {
-        if (!(error instanceof RpcError)) throw error;
-        if (mayLogIn && NEEDS_LOGIN.includes(error.message)) {
-          mayLogIn = false;
-          await this.logIn({ ...options, timeoutMs: deadline - performance.now() });
-          continue;
-        }
-        // A learner rejects the call before it has any effect, so another endpoint can take it.
-        if (error.message === RPC_ERRORS.learnerUnsupported.message && usedChannel && channels.length > 1) {
-          channels = channels.filter((channel) => channel !== usedChannel);
-          usedChannel.disconnect();
-          continue;
-        }
-        const isRetryable =
-          error instanceof UnprocessedError || (error.code === Code.unavailable && method.isRepeatable);
-        if (!isRetryable || attempt >= attemptsMax || performance.now() + RETRY_MS >= deadline) throw error;
-      }
-      await sleep(RETRY_MS);
-    }
+    let usedChannel: GrpcChannel | undefined;
+    const attempt = async (): Promise<R> => {
+      usedChannel = undefined;
+      const stream = await this.#open(method, options, deadline, channels);
+      usedChannel = channels.find(({ isReady }) => isReady);
+      return stream.exchange(bytes);
+    };
+    const logIn = (): Promise<void> => this.logIn({ ...options, timeoutMs: deadline - performance.now() });
+    // A learner rejects the call before it has any effect, so another endpoint can take it.
+    const failOver = ({ message }: RpcError): boolean => {
+      if (message !== RPC_ERRORS.learnerUnsupported.message || !usedChannel || channels.length <= 1)
+        return false;
+      channels = channels.filter((channel) => channel !== usedChannel);
+      usedChannel.disconnect();
+      return true;
+    };
+    const isAllowed = (error: RpcError, attempts: number): boolean =>
+      attempts < attemptsMax &&
+      (error instanceof UnprocessedError || (error.code === Code.unavailable && method.isRepeatable));
+    return retryCall(attempt, {
+      logIn: user === undefined || method.path === Auth.Authenticate.path ? undefined : logIn,
+      failOver,
+      repeat: { isAllowed, pauseMs: RETRY_MS, deadline },
+    });
   }
 
   /** Opens a streaming call, which is never retried. @throws RpcError */
@@ -231,11 +223,4 @@ export class GrpcClient {
 
 function computeDeadline({ timeoutMs = Number.POSITIVE_INFINITY }: GrpcCallOptions): number {
   return performance.now() + timeoutMs;
-}
-
-/** Whether a failed stream may succeed when it is opened again, with a new connection or token. */
-export function canReopen(error: unknown): boolean {
-  if (!(error instanceof RpcError)) return false;
-  const { code, message } = error;
-  return code === Code.unavailable || code === Code.internal || EXPIRED_TOKEN.includes(message);
 }

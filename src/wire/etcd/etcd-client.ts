@@ -1,15 +1,18 @@
 /** A client for programs that must keep working while members of an etcd cluster fail. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseDialTarget } from "../client/dial-target.ts";
 import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { requestMember } from "../client/http-client.ts";
-import { type EtcdError, toEtcdError } from "./etcd-error.ts";
+import { retryCall } from "../client/retry-call.ts";
+import type { RpcError } from "../proto/rpc-error.ts";
+import { createUnavailableError, toEtcdError } from "./etcd-error.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import type { MemberConnection } from "./member-connection.ts";
 
 const RETRY_MS = 50;
 /** How long a stream waits for a member. */
 const STREAM_OPEN_MS = 3000;
+/** Fails an attempt while there is no member. Thousands of calls may be waiting, so only their last attempt is explained. */
+const NO_MEMBER = createUnavailableError("no member is in use");
 
 export class EtcdClient {
   readonly #failover: Failover;
@@ -72,16 +75,14 @@ export class EtcdClient {
     signal?: AbortSignal,
   ): Promise<T> {
     const failover = this.#failover;
-    for (;;) {
-      let failure: EtcdError | undefined;
-      try {
-        if (failover.current !== undefined) return await attempt(failover.current);
-      } catch (error) {
-        failure = toEtcdError(error, false);
-        if (failure.outcome !== "unavailable") throw failure;
-      }
-      if (failover.isClosed || performance.now() + RETRY_MS >= deadline) throw failure ?? failover.failure;
-      await sleep(RETRY_MS, undefined, { signal });
+    const callMember = (): Promise<T> =>
+      failover.current === undefined ? Promise.reject(NO_MEMBER) : attempt(failover.current);
+    const isAllowed = (error: RpcError): boolean =>
+      !failover.isClosed && toEtcdError(error, false).outcome === "unavailable";
+    try {
+      return await retryCall(callMember, { repeat: { isAllowed, pauseMs: RETRY_MS, deadline, signal } });
+    } catch (error) {
+      throw error === NO_MEMBER ? failover.failure : toEtcdError(error, false);
     }
   }
 }

@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { GrpcClient, type GrpcClientOptions, NEEDS_LOGIN } from "../client/grpc-client.ts";
+import { GrpcClient, type GrpcClientOptions } from "../client/grpc-client.ts";
 import {
   CANCELED,
   type ClientMethod,
@@ -10,6 +10,7 @@ import {
   type GrpcClientStream,
 } from "../client/grpc-client-stream.ts";
 import { HandshakeAllowance } from "../client/handshake-allowance.ts";
+import { retryCall } from "../client/retry-call.ts";
 import {
   Auth,
   KV,
@@ -123,10 +124,11 @@ export class MemberConnection {
    * @param deadline A `performance.now()` value.
    * @throws EtcdError
    */
-  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
-    for (let mayRenew = this.#user !== undefined; ; mayRenew = false) {
+  call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
+    let login: Promise<string | undefined> | undefined;
+    const attempt = async (): Promise<R> => {
       this.#token ??= this.#logIn();
-      const login = this.#token;
+      login = this.#token;
       const metadata = { ...REQUIRE_LEADER, token: await waitWithDeadline(login, deadline) };
       try {
         const timeoutMs = deadline - performance.now();
@@ -134,11 +136,14 @@ export class MemberConnection {
         const response = await this.#grpc.call(method, request, options);
         return HEADERLESS.has(method.path) ? response : this.#checkIdentity(response);
       } catch (error) {
-        const failure = this.explain(error, method.isRepeatable);
-        if (!mayRenew || !NEEDS_LOGIN.includes(failure.message)) throw failure;
-        if (this.#token === login) this.#token = undefined;
+        throw this.explain(error, method.isRepeatable);
       }
-    }
+    };
+    // The next attempt logs in, unless a concurrent call has already replaced the token.
+    const dropToken = (): void => {
+      if (this.#token === login) this.#token = undefined;
+    };
+    return retryCall(attempt, { logIn: this.#user && dropToken });
   }
 
   /** Opens a stream with the auth token of the last call. @throws RpcError */

@@ -7,7 +7,7 @@ import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import { canReopen } from "#wire/client/grpc-client.ts";
+import { canReopen } from "#wire/client/retry-call.ts";
 import { Lease, type LeaseKeepAliveResponse, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument, rejectArguments } from "../exit.ts";
