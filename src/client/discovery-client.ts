@@ -23,7 +23,7 @@ import {
   IDEMPOTENCY_KEY,
   IDEMPOTENCY_KEY_FORM,
   REPLAYED_HEADER,
-} from "#wire/discovery/idempotency-key.ts";
+} from "#wire/discovery/protocol.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";

@@ -9,8 +9,12 @@ import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";
 import type { FlagTable } from "#lib/flags/flags.ts";
-import { IDEMPOTENCY_HEADER, IDEMPOTENCY_KEY, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
-import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
+import {
+  IDEMPOTENCY_HEADER,
+  IDEMPOTENCY_KEY,
+  LIFETIME_HEADER,
+  REPLAYED_HEADER,
+} from "#wire/discovery/protocol.ts";
 import { boolean, integer, ref, type Schema, text } from "./schemas.ts";
 
 export type Table = Readonly<Record<string, Schema>>;

@@ -1,122 +1,169 @@
-/** The schemas of the service's JSON responses. Pure. */
+/**
+ * The schemas of the service's JSON responses. Pure.
+ * Generated from src/wire/discovery by `npm run generate:reference`. Do not edit.
+ */
 import * as v from "valibot";
 import { defineObject, type Schema } from "#lib/schema.ts";
-import type {
-  NetworkUse,
-  PurgeCount,
-  PurgeResult,
-  StorageUse,
-  TokenDetails,
-  TokenList,
-  TokenSummary,
-} from "#wire/discovery/admin-api.ts";
-import type { StatusMember, StatusRefusal, StatusSigned, TokenStatus } from "#wire/discovery/token-status.ts";
+import type * as adminApi from "#wire/discovery/admin-api.ts";
+import type * as tokenStatus from "#wire/discovery/token-status.ts";
 
 const TEXT = v.string();
-const OPTIONAL_TEXT = v.optional(TEXT);
 const INTEGER = v.pipe(v.number(), v.integer());
 /** Stands in for any union of strings, because a newer service may send a value that this version does not know. */
 const ANY_CHOICE = TEXT as Schema<string> as Schema<never>;
 
-const SHARED = {
-  state: ANY_CHOICE,
-  size: INTEGER,
-  registered: INTEGER,
-  created_at: TEXT,
-  label: OPTIONAL_TEXT,
-  expires_at: OPTIONAL_TEXT,
-  health: v.optional(ANY_CHOICE),
-  checked_at: OPTIONAL_TEXT,
-};
-
-const SUMMARY = {
-  ...SHARED,
-  hash: TEXT,
-  token: TEXT,
-  created_by: OPTIONAL_TEXT,
-  reported_at: OPTIONAL_TEXT,
-  problem: OPTIONAL_TEXT,
-  advice: OPTIONAL_TEXT,
-};
-
-const MEMBER = defineObject<StatusMember>({
+const STATUS_MEMBER = defineObject<tokenStatus.StatusMember>({
   id: TEXT,
   name: TEXT,
   peer_urls: v.array(TEXT),
+  client_urls: v.optional(v.array(TEXT)),
   rank: INTEGER,
   role: ANY_CHOICE,
-  client_urls: v.optional(v.array(TEXT)),
-  registered_at: OPTIONAL_TEXT,
-  from: OPTIONAL_TEXT,
+  registered_at: v.optional(TEXT),
+  from: v.optional(TEXT),
   unconfirmed: v.optional(v.boolean()),
   condition: v.optional(ANY_CHOICE),
   error: v.optional(TEXT),
-  version: OPTIONAL_TEXT,
+  version: v.optional(TEXT),
   db_bytes: v.optional(INTEGER),
   alarms: v.optional(v.array(TEXT)),
-  certificate_expires_at: OPTIONAL_TEXT,
+  certificate_expires_at: v.optional(TEXT),
 });
 
-const SIGNED = defineObject<StatusSigned>({
-  found_until: OPTIONAL_TEXT,
+const WAITING_MEMBER = defineObject<tokenStatus.WaitingMember>({
+  name: TEXT,
+  since: TEXT,
+});
+
+const STATUS_REFUSAL = defineObject<tokenStatus.StatusRefusal>({
+  time: TEXT,
+  name: TEXT,
+  address: TEXT,
+  reason: TEXT,
+});
+
+const STATUS_ANNOUNCEMENT = defineObject<tokenStatus.StatusAnnouncement>({
+  name: TEXT,
+  peer_urls: v.array(TEXT),
+  agent_port: v.optional(INTEGER),
+  kind: TEXT,
+  reason: TEXT,
+  time: TEXT,
+});
+
+const STATUS_SIGNED = defineObject<tokenStatus.StatusSigned>({
+  found_until: v.optional(TEXT),
   generation: v.optional(INTEGER),
   sequence: v.optional(INTEGER),
-  reported_at: OPTIONAL_TEXT,
+  reported_at: v.optional(TEXT),
 });
 
-const STATUS_FIELDS = {
-  ...SHARED,
+export const TOKEN_STATUS = defineObject<tokenStatus.TokenStatus>({
+  state: ANY_CHOICE,
+  label: v.optional(TEXT),
+  size: INTEGER,
+  registered: INTEGER,
+  created_at: TEXT,
+  expires_at: v.optional(TEXT),
+  health: v.optional(ANY_CHOICE),
+  checked_at: v.optional(TEXT),
   summary: TEXT,
   missing: INTEGER,
-  members: v.array(MEMBER),
-  waiting: v.array(v.object({ name: TEXT, since: TEXT })),
+  members: v.array(STATUS_MEMBER),
+  waiting: v.array(WAITING_MEMBER),
   warnings: v.array(TEXT),
-  refusals: v.array(defineObject<StatusRefusal>({ name: TEXT, address: TEXT, time: TEXT, reason: TEXT })),
-  initial_cluster: OPTIONAL_TEXT,
-  domain: OPTIONAL_TEXT,
+  refusals: v.array(STATUS_REFUSAL),
+  initial_cluster: v.optional(TEXT),
+  domain: v.optional(TEXT),
   client_port: INTEGER,
   permanent: v.optional(v.boolean()),
-  lifetime: OPTIONAL_TEXT,
-  cluster_id: OPTIONAL_TEXT,
+  lifetime: v.optional(TEXT),
+  cluster_id: v.optional(TEXT),
   problems: v.optional(v.array(TEXT)),
-  last_backup_at: OPTIONAL_TEXT,
-  announcements: v.optional(
-    v.array(
-      v.object({
-        name: TEXT,
-        peer_urls: v.array(TEXT),
-        agent_port: v.optional(INTEGER),
-        kind: TEXT,
-        reason: TEXT,
-        time: TEXT,
-      }),
-    ),
-  ),
-  signed: v.optional(SIGNED),
-};
-
-export const TOKEN_STATUS = defineObject<TokenStatus>(STATUS_FIELDS);
-export const TOKEN_DETAILS = defineObject<TokenDetails>({ ...SUMMARY, ...STATUS_FIELDS, url: TEXT });
-export const TOKEN_LIST = defineObject<TokenList>({
-  tokens: v.array(defineObject<TokenSummary>(SUMMARY)),
-  next: OPTIONAL_TEXT,
+  last_backup_at: v.optional(TEXT),
+  announcements: v.optional(v.array(STATUS_ANNOUNCEMENT)),
+  signed: v.optional(STATUS_SIGNED),
 });
-export const STORAGE_USE = defineObject<StorageUse>({
+
+const TOKEN_SUMMARY = defineObject<adminApi.TokenSummary>({
+  state: ANY_CHOICE,
+  label: v.optional(TEXT),
+  size: INTEGER,
+  registered: INTEGER,
+  created_at: TEXT,
+  expires_at: v.optional(TEXT),
+  health: v.optional(ANY_CHOICE),
+  checked_at: v.optional(TEXT),
+  hash: TEXT,
+  token: TEXT,
+  created_by: v.optional(TEXT),
+  reported_at: v.optional(TEXT),
+  problem: v.optional(TEXT),
+  advice: v.optional(TEXT),
+});
+
+export const TOKEN_LIST = defineObject<adminApi.TokenList>({
+  tokens: v.array(TOKEN_SUMMARY),
+  next: v.optional(TEXT),
+});
+
+export const TOKEN_DETAILS = defineObject<adminApi.TokenDetails>({
+  state: ANY_CHOICE,
+  label: v.optional(TEXT),
+  size: INTEGER,
+  registered: INTEGER,
+  created_at: TEXT,
+  expires_at: v.optional(TEXT),
+  health: v.optional(ANY_CHOICE),
+  checked_at: v.optional(TEXT),
+  hash: TEXT,
+  token: TEXT,
+  created_by: v.optional(TEXT),
+  reported_at: v.optional(TEXT),
+  problem: v.optional(TEXT),
+  advice: v.optional(TEXT),
+  summary: TEXT,
+  missing: INTEGER,
+  members: v.array(STATUS_MEMBER),
+  waiting: v.array(WAITING_MEMBER),
+  warnings: v.array(TEXT),
+  refusals: v.array(STATUS_REFUSAL),
+  initial_cluster: v.optional(TEXT),
+  domain: v.optional(TEXT),
+  client_port: INTEGER,
+  permanent: v.optional(v.boolean()),
+  lifetime: v.optional(TEXT),
+  cluster_id: v.optional(TEXT),
+  problems: v.optional(v.array(TEXT)),
+  last_backup_at: v.optional(TEXT),
+  announcements: v.optional(v.array(STATUS_ANNOUNCEMENT)),
+  signed: v.optional(STATUS_SIGNED),
+  url: TEXT,
+});
+
+const NETWORK_USE = defineObject<adminApi.NetworkUse>({
+  network: TEXT,
+  bytes: INTEGER,
+  rejections: INTEGER,
+});
+
+export const STORAGE_USE = defineObject<adminApi.StorageUse>({
   limit_bytes: INTEGER,
   free_bytes: INTEGER,
   counting: v.optional(v.boolean()),
-  networks: v.array(defineObject<NetworkUse>({ network: TEXT, bytes: INTEGER, rejections: INTEGER })),
+  networks: v.array(NETWORK_USE),
 });
-export const PURGE_RESULT = defineObject<PurgeResult>({
-  networks: v.array(
-    defineObject<PurgeCount>({
-      network: TEXT,
-      tokens: INTEGER,
-      permanent: v.optional(INTEGER),
-      tombstones: INTEGER,
-      protected: INTEGER,
-      bytes: INTEGER,
-    }),
-  ),
-  next: OPTIONAL_TEXT,
+
+const PURGE_COUNT = defineObject<adminApi.PurgeCount>({
+  network: TEXT,
+  tokens: INTEGER,
+  permanent: v.optional(INTEGER),
+  tombstones: INTEGER,
+  protected: INTEGER,
+  bytes: INTEGER,
+});
+
+export const PURGE_RESULT = defineObject<adminApi.PurgeResult>({
+  networks: v.array(PURGE_COUNT),
+  next: v.optional(TEXT),
 });

@@ -3,7 +3,7 @@ import { unescape as decode } from "node:querystring";
 import { RefusedError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
 import { checkNotOldJoinUrl } from "#wire/signed/old-join-url.ts";
 import { containsSecret } from "#wire/signed/secret-checksum.ts";
 

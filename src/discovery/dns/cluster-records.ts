@@ -6,7 +6,7 @@
  */
 
 import ipaddr from "ipaddr.js";
-import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
+import { EXPIRING_TXT } from "#wire/discovery/protocol.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
 import type { PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";

@@ -5,8 +5,7 @@
 
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { IDEMPOTENCY_HEADER, REPLAYED_HEADER } from "#wire/discovery/idempotency-key.ts";
-import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
+import { IDEMPOTENCY_HEADER, LIFETIME_HEADER, REPLAYED_HEADER } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { parseAuthorizationKey, SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";

@@ -4,7 +4,7 @@
  */
 
 import { Hono } from "hono";
-import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
+import { NO_CHALLENGE } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
 import { parseUrlPath } from "./key-path.ts";

@@ -58,10 +58,7 @@ export function respondWithStatus(services: HttpServices, cluster: TokenCluster,
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);
 }
 
-/**
- * Builds a token's status, which the admin API also includes. scripts/reference/openapi/schemas.ts describes the
- * fields.
- */
+/** Builds a token's status, which the admin API also includes. */
 export function buildTokenStatus(
   { options, discovery, dns }: HttpServices,
   cluster: TokenCluster,

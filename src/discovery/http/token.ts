@@ -7,7 +7,7 @@ import { RefusedError } from "#lib/errors.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { LIFETIME_HEADER } from "#wire/discovery/token-status.ts";
+import { LIFETIME_HEADER } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";

@@ -1,5 +1,5 @@
 /** The rules for host names and domains, and the forms of DNS labels (see dns-label.ts). Pure. */
-import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
 import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import type { Token } from "./cluster.ts";
 

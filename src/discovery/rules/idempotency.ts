@@ -5,7 +5,7 @@
  */
 import { hash } from "node:crypto";
 import { RefusedError } from "#lib/errors.ts";
-import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/idempotency-key.ts";
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/protocol.ts";
 import type { TokenCluster } from "./cluster.ts";
 import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
 import { isGuessable } from "./guessable-key.ts";

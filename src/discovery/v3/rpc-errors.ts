@@ -1,7 +1,7 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. */
 
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { DISCOVERY_ONLY } from "#wire/discovery/service-marks.ts";
+import { DISCOVERY_ONLY } from "#wire/discovery/protocol.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { describeForClient } from "../registry/store.ts";

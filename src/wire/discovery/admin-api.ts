@@ -1,5 +1,5 @@
-/** The JSON of `/admin/tokens` and `/admin/storage`. Pure. */
-import type { TokenStatus } from "./token-status.ts";
+/** The JSON of `/admin/tokens` and `/admin/storage`. The rules in token-status.ts apply to every exported interface. Pure. */
+import type { TimeText, TokenStatus } from "./token-status.ts";
 
 /** The most tokens in one response. */
 export const PAGE_TOKENS_MAX = 500;
@@ -9,27 +9,29 @@ export interface TokenSummary
     TokenStatus,
     "label" | "state" | "size" | "registered" | "created_at" | "expires_at" | "health" | "checked_at"
   > {
-  /** The name of the token in the log. */
+  /** Hash of the token, which identifies it in the log. */
   readonly hash: string;
+  /** The token itself. */
   readonly token: string;
-  /** The name of the key that created the token. */
+  /** Name of the key that created the token. */
   readonly created_by?: string | undefined;
-  /** The time of the cluster's last report. RFC 3339. */
-  readonly reported_at?: string | undefined;
-  /** Why the cluster does not form or is not healthy, as far as the service knows. */
+  /** Time of the last report. */
+  readonly reported_at?: TimeText | undefined;
+  /** The reason why the cluster does not form, or is not healthy. */
   readonly problem?: string | undefined;
-  /** The remedy for the problem, if the service knows one. */
+  /** What to do about the problem. It is absent if the service knows no remedy. */
   readonly advice?: string | undefined;
 }
 
 export interface TokenList {
+  /** One page of tokens; may be empty even if more pages follow. */
   readonly tokens: readonly TokenSummary[];
-  /** The `cursor` for the next request. Absent at the end. */
+  /** The `cursor` for the next request; absent at the end. */
   readonly next?: string | undefined;
 }
 
 export interface TokenDetails extends TokenSummary, TokenStatus {
-  /** The discovery URL. */
+  /** Discovery URL, or the URL of a signed token's page. */
   readonly url: string;
 }
 
@@ -39,40 +41,47 @@ export const NETWORKS_MAX = 2000;
 export interface NetworkUse {
   /** An IPv4 /24, an IPv6 /48, or `key NAME`. It is empty for tokens whose creator is unknown. */
   readonly network: string;
+  /** Storage that the tokens created by this network take. */
   readonly bytes: number;
-  /** The requests and connections that this front end's limits have rejected since its start. */
+  /** Requests and connections that this front end's limits have rejected since its start. */
   readonly rejections: number;
 }
 
 export interface StorageUse {
+  /** The storage limit. */
   readonly limit_bytes: number;
+  /** Room for new tokens, including the part that needs a key. */
   readonly free_bytes: number;
-  /** Set while the front end is still counting the stored tokens, so that the figures are too low. */
+  /** True while the tokens are still being counted, so that the figures are too low. */
   readonly counting?: boolean | undefined;
-  /** The largest comes first. */
+  /** The networks that use the storage, largest first. */
   readonly networks: readonly NetworkUse[];
 }
 
 /** The tokens and tombstones that a purge deletes in one network. */
 export interface PurgeCount {
+  /** An IPv4 /24, an IPv6 /48, or `key NAME`. */
   readonly network: string;
+  /** Tokens that were deleted, or would be without `confirm`. */
   readonly tokens: number;
   /** How many of those tokens are permanent. Version 0.4 omits it. */
   readonly permanent?: number | undefined;
+  /** Tombstones that were deleted, or would be without `confirm`. */
   readonly tombstones: number;
-  /** The matches that are kept because they are protected. */
+  /** Matches that are kept because they are protected. */
   readonly protected: number;
-  /** The storage that the deletion frees. */
+  /** Storage that the deletion frees. */
   readonly bytes: number;
 }
 
 export interface PurgeResult {
+  /** The matches of this request, by network; may be empty even if more pages follow. */
   readonly networks: readonly PurgeCount[];
-  /** The `cursor` for the next request. Absent at the end. */
+  /** The `cursor` for the next request; absent at the end. */
   readonly next?: string | undefined;
 }
 
-export interface NetworkFilters {
+interface NetworkFilters {
   /** Leaves out all other networks. */
   readonly among?: readonly string[] | undefined;
   /** In KiB. */

@@ -1,27 +1,37 @@
-/** The JSON of `GET /TOKEN?status`, and the other places that tell a token's lifetime. Pure. */
+/**
+ * The JSON of `GET /TOKEN?status`. Pure.
+ *
+ * A field is declared only here. `npm run generate:reference` derives `/openapi.json`, the reference page and the client's
+ * schemas from these interfaces, and publishes the first sentence of each comment. A new field must be optional, because
+ * older services do not send it.
+ */
 
-/** The responses of `/new` and `?domain` have the status's `lifetime` in this header. */
-export const LIFETIME_HEADER = "X-Quorate-Lifetime";
-
-/** The TXT record at a token's domain has this string if the token, and so its names, will expire. */
-export const EXPIRING_TXT = "expires=true";
+/** A time in the format of RFC 3339. */
+export type TimeText = string;
 
 export interface StatusMember {
+  /** etcd's member ID in hex. */
   readonly id: string;
+  /** The member's name; untrusted, so escape it before you display it. */
   readonly name: string;
+  /** URLs for other members. */
   readonly peer_urls: readonly string[];
-  /** The position in `members`, from 0. */
-  readonly rank: number;
-  readonly role: "member" | "learner" | "proxy";
-  /** Present for a reported member. Empty until that member has started. */
+  /** URLs for clients; absent until the cluster has reported the member. The list is empty until that member has started. */
   readonly client_urls?: readonly string[];
-  /** RFC 3339. Absent for a reported member, and for a declared member that has not registered yet. */
-  readonly registered_at?: string | undefined;
-  /** The client's address. Absent for a reported member, and for a declared member that has not registered yet. */
+  /** Position in the list, from 0. */
+  readonly rank: number;
+  /** A proxy registered after the cluster was full. */
+  readonly role: "member" | "learner" | "proxy";
+  /** Time of the registration; absent for a reported member. A declared member has none until it registers. */
+  readonly registered_at?: TimeText | undefined;
+  /** Address that the registration came from. It is absent whenever `registered_at` is. */
   readonly from?: string | undefined;
-  /** True for a declared or v2 founder that has not confirmed a registration, and so may register although it is listed. */
+  /**
+   * True for a founder that may still register after the token is complete. That is a declared or v2 founder that has not
+   * confirmed a registration.
+   */
   readonly unconfirmed?: boolean | undefined;
-  /** Present for a reported member, and `unknown` while its cluster is silent. */
+  /** The member's state at the last check; unknown while the cluster is silent. Only a reported member has one. */
   readonly condition?:
     | "leader"
     | "follower"
@@ -32,92 +42,114 @@ export interface StatusMember {
     | "failed"
     | "unreachable"
     | "unknown";
-  /** The last error of a failed member. */
+  /** The last error of a failed member; untrusted, so escape it before you display it. */
   readonly error?: string | undefined;
-  /** This field and the next three come from the last health check, if the member reported them. */
+  /** etcd version. This field and the next three come from the last health check, if the member reported them. */
   readonly version?: string | undefined;
+  /** Size of its database. */
   readonly db_bytes?: number | undefined;
+  /** The alarms that it has raised. */
   readonly alarms?: readonly string[] | undefined;
-  /** RFC 3339. */
-  readonly certificate_expires_at?: string | undefined;
+  /** Expiry of its peer or server certificate, whichever is earlier. */
+  readonly certificate_expires_at?: TimeText | undefined;
+}
+
+export interface WaitingMember {
+  /** The member's name. */
+  readonly name: string;
+  /** Time of its registration. */
+  readonly since: TimeText;
 }
 
 export interface StatusRefusal {
-  /** RFC 3339. */
-  readonly time: string;
-  /** Empty if the value contained no name. */
+  /** Time of the rejection. */
+  readonly time: TimeText;
+  /** The member's name, or empty. */
   readonly name: string;
+  /** The client's address. */
   readonly address: string;
+  /** The error that the client got. */
   readonly reason: string;
 }
 
 /** A machine's own statement that it is waiting or has a problem. */
 export interface StatusAnnouncement {
+  /** The machine's name; untrusted, so escape it before you display it. */
   readonly name: string;
+  /** The machine's addresses. */
   readonly peer_urls: readonly string[];
+  /** Port of the machine's agent. */
   readonly agent_port?: number | undefined;
-  /** Such as `waiting`, `no-quorum` or `split`. */
+  /** What the machine announces. Examples are `waiting`, `no-quorum` and `split`. */
   readonly kind: string;
+  /** The machine's explanation; untrusted, so escape it before you display it. */
   readonly reason: string;
-  readonly time: string;
+  /** When the machine last repeated it. */
+  readonly time: TimeText;
 }
 
 /** The service's own summary of a signed token. It carries no signatures, so machines read `?signed` instead. */
 export interface StatusSigned {
-  /** The end of the founding window. RFC 3339. Absent if the token was created for a running cluster. */
-  readonly found_until?: string | undefined;
-  /** Absent before the first report, like the fields below. */
+  /** End of the founding window. It is absent if the token was created for a running cluster. */
+  readonly found_until?: TimeText | undefined;
+  /** Generation of the last report. It is absent before the first report, like the fields below. */
   readonly generation?: number | undefined;
+  /** Sequence of the last report. */
   readonly sequence?: number | undefined;
-  /** RFC 3339. */
-  readonly reported_at?: string | undefined;
+  /** Time of the last report. */
+  readonly reported_at?: TimeText | undefined;
 }
 
 export interface TokenStatus {
-  /** `waiting` until `size` members have registered or the cluster has reported, then `complete`. */
+  /** Complete once all members have registered, or the cluster has reported; `health` describes a running cluster. */
   readonly state: "waiting" | "complete";
+  /** The creator's label. */
   readonly label?: string | undefined;
-  /** The state as a human-readable phrase. */
-  readonly summary: string;
-  /** The wanted number of voting members. */
+  /** Wanted number of voting members. */
   readonly size: number;
-  /** The number of voting members in the last report, or else of all registrations, including proxies. */
+  /** Number of registrations, or of reported voting members. The registrations include proxies. */
   readonly registered: number;
-  /** The number of voting members that can still join. */
+  /** Time of creation. */
+  readonly created_at: TimeText;
+  /** Time of expiry; absent if the token never expires. */
+  readonly expires_at?: TimeText | undefined;
+  /** The running cluster's health; absent until it has reported, or announced a fault. */
+  readonly health?: "forming" | "healthy" | "degraded" | "down" | "split" | "silent" | undefined;
+  /** Time at which a member last checked the cluster. */
+  readonly checked_at?: TimeText | undefined;
+  /** The state in words. */
+  readonly summary: string;
+  /** Number of members that can still join. Only voting members count. */
   readonly missing: number;
   /** The members of the last report, or else the registrations. */
   readonly members: readonly StatusMember[];
-  /** The members that are waiting for the missing ones. `since` is RFC 3339. */
-  readonly waiting: readonly { readonly name: string; readonly since: string }[];
+  /** The members that wait for the missing ones. */
+  readonly waiting: readonly WaitingMember[];
+  /** Risky settings. */
   readonly warnings: readonly string[];
   /** The last ten rejected registrations, oldest first. */
   readonly refusals: readonly StatusRefusal[];
-  /** The value for etcd's `--initial-cluster`; absent while incomplete. */
+  /** Value for etcd's --initial-cluster, once complete. */
   readonly initial_cluster?: string | undefined;
-  /** The domain for `--discovery-srv`, as in `?domain`. Absent if the token has no name in the DNS. */
+  /** Value for etcd's --discovery-srv. It is absent if the token has no name in the DNS. */
   readonly domain?: string | undefined;
-  /** The port in the client SRV records and the start commands. */
+  /** Port in the client SRV records. The start commands use it too. */
   readonly client_port: number;
-  /** RFC 3339. */
-  readonly created_at: string;
-  /** RFC 3339. Absent if the token never expires. */
-  readonly expires_at?: string | undefined;
-  /** Whether the token has declared members or a domain, and so never expires and is never evicted. Version 0.4 omits it. */
+  /**
+   * Whether the token has declared members or a domain, and so never expires. Such a token is never evicted either. Version
+   * 0.4 omits it.
+   */
   readonly permanent?: boolean | undefined;
-  /** Until when the token and its DNS names last, and who needs them, as a sentence. Version 0.4 omits it. */
+  /** Until when the token and its DNS names last, and who needs them, in words. Version 0.4 omits it. */
   readonly lifetime?: string | undefined;
-  /** Lower-case hex. Absent until the cluster has reported or all its founders have registered. */
+  /** etcd's cluster ID in hex, if known. It is known once the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
-  /** Absent until the cluster has reported, like the three fields below. */
-  readonly health?: "forming" | "healthy" | "degraded" | "down" | "split" | "silent" | undefined;
-  /** When a member last checked the cluster. RFC 3339. */
-  readonly checked_at?: string | undefined;
-  /** Why the cluster is not healthy, the worst first. */
+  /** Why the cluster is not healthy, the worst first. It is absent whenever `health` is. */
   readonly problems?: readonly string[] | undefined;
-  /** RFC 3339. */
-  readonly last_backup_at?: string | undefined;
-  /** Absent for an open token. */
-  readonly signed?: StatusSigned | undefined;
-  /** Absent for an open token. */
+  /** Time of the newest good backup. */
+  readonly last_backup_at?: TimeText | undefined;
+  /** Machines that wait or are in trouble; absent for an open token. */
   readonly announcements?: readonly StatusAnnouncement[] | undefined;
+  /** Details of a signed token; absent for an open token. */
+  readonly signed?: StatusSigned | undefined;
 }

@@ -2,7 +2,7 @@
 
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
-import { EXPIRING_TXT } from "#wire/discovery/token-status.ts";
+import { EXPIRING_TXT } from "#wire/discovery/protocol.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { describeExpiringNames, describeUnknownDomain, findTokenDomain } from "./token-names.ts";

@@ -5,7 +5,7 @@ import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts"
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
 import type { About } from "#wire/discovery/about.ts";
-import { NO_CHALLENGE } from "#wire/discovery/service-marks.ts";
+import { NO_CHALLENGE } from "#wire/discovery/protocol.ts";
 import { formatUtcDay, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";

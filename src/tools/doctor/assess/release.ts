@@ -5,7 +5,7 @@ import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
-import { MINTED_TOKEN } from "#wire/discovery/minted-token.ts";
+import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";

@@ -1,0 +1,34 @@
+/**
+ * The headers, forms and texts that the service and its clients must agree on, apart from JSON. Other releases send and
+ * expect them too, so they must not change. Pure.
+ */
+
+/** The tokens that `/new` creates have 32 lower-case hex digits, or 40 as in the examples of etcd's documentation. */
+export const MINTED_TOKEN = /^(?:[0-9a-f]{32}|[0-9a-f]{40})$/;
+
+/** The request header that makes `/new` safe to retry. */
+export const IDEMPOTENCY_HEADER = "Idempotency-Key";
+/**
+ * A response header that is `true` or `false` if the request had a key. A service that ignores the key does not send
+ * it.
+ */
+export const REPLAYED_HEADER = "Idempotent-Replayed";
+
+/** The key gives access to its token, so it must be as hard to guess as the token. Both a UUID and base64 match. */
+export const IDEMPOTENCY_KEY = /^[\w.:+/=~-]{32,255}$/;
+export const IDEMPOTENCY_KEY_FORM =
+  "a secret of 32 to 255 letters, digits and _.:+/=~-, such as the output of `openssl rand -hex 16`";
+
+/** The responses of `/new` and `?domain` have the status's `lifetime` in this header. */
+export const LIFETIME_HEADER = "X-Quorate-Lifetime";
+
+/** The TXT record at a token's domain has this string if the token, and so its names, will expire. */
+export const EXPIRING_TXT = "expires=true";
+
+// Our tools recognise a discovery service by the next two texts, because the protocols have no field for that.
+
+/** Begins the gRPC error for a call that only a real etcd would serve. */
+export const DISCOVERY_ONLY = "etcdserver: permission denied: this is a discovery service";
+
+/** The body of the response to an unknown ACME challenge. */
+export const NO_CHALLENGE = "no such challenge is pending";
