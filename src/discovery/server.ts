@@ -1,5 +1,4 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
-
 import { hash } from "node:crypto";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -7,27 +6,26 @@ import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
+import { formatDelegationRecords } from "#wire/discovery/about.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { Access } from "./access/access.ts";
 import { ClientAddresses } from "./access/client-address.ts";
-import { OpenPolls } from "./access/open-polls.ts";
+import { OpenPolls, RateLimit } from "./access/client-limits.ts";
 import { PublicUrls } from "./access/public-url.ts";
-import { RateLimit } from "./access/rate-limit.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { warnAboutNameServers } from "./config/served-zones.ts";
-import { chooseHsts, listCaaRecords } from "./config/zone-isolation.ts";
+import { chooseHsts, listCaaRecords, listServedZones, warnAboutNameServers } from "./config/zones.ts";
 import { createDnsMetrics, DnsServer } from "./dns/server.ts";
 import type { ZoneOptions } from "./dns/zone.ts";
 import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
+import type { ConsoleOptions, HttpServices } from "./http/context.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
 import { HttpServer } from "./http/server.ts";
-import type { ConsoleOptions, HttpServices } from "./http/services.ts";
-import { logPublicNotices } from "./public-notices.ts";
 import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
+import { isWithin } from "./rules/domain-name.ts";
 import { EventLog } from "./service/event-log.ts";
 import { ServiceMetrics } from "./service/metrics.ts";
 import type { ProtocolServices } from "./service/protocol-services.ts";
@@ -224,4 +222,28 @@ function startHttpAndGrpc(
     index: () => discovery.baseIndex,
     logger,
   });
+}
+
+/** Logs, at each start, what the operator of a public service still has to set up. */
+function logPublicNotices(host: string, options: ServeOptions, logger: Logger): void {
+  if (options.etcd !== undefined && (options.acme !== undefined || options.access.generatesAdminKey))
+    logger.warn(
+      "the certificate and a generated admin key belong to this front end alone; with several, " +
+        "use --admin-key, and --cert-file or a load balancer",
+    );
+  if (options.contact === undefined)
+    logger.warn(
+      "users cannot reach the operator, and security.txt is missing; set --contact to an email address",
+    );
+  if (options.listenDns.length === 0) return;
+  // Assume that the host's parent is the registered domain. Knowing for sure would need the public suffix list.
+  const domain = host.replace(/^[^.]+\.(?=.+\.)/, "");
+  const zone = options.dnsZones.find((each) => isWithin(each, domain));
+  // This is a note rather than a warning, because it applies to the default zone, and no setting shows whether the
+  // operator has considered it.
+  const note =
+    zone &&
+    `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +
+      `Anybody can choose where the names in ${zone} point, and so could read and set the cookies of ${domain} in browsers that HSTS does not cover.`;
+  logger.info(MSG.delegateDns, { records: listServedZones(options).flatMap(formatDelegationRecords), note });
 }

@@ -1,4 +1,5 @@
 /** `quorate registry copy` and `quorate registry backup` between SQLite and a real etcd. */
+
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -9,10 +10,8 @@ import {
   type CopyTarget,
   copyRegistry,
 } from "#discovery/registry/copy/copy-registry.ts";
-import { EtcdLocation } from "#discovery/registry/copy/etcd-location.ts";
-import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
-import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
-import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
+import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/copy/etcd-copy.ts";
+import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import type { Token } from "#discovery/rules/cluster.ts";

@@ -2,9 +2,13 @@
  * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route without an entry or an entry
  * without a route, and test/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
  */
-import { EXTEND_PARAMETERS, LIST_PARAMETERS } from "#discovery/http/admin.ts";
-import { PURGE_PARAMETERS, STORAGE_PARAMETERS } from "#discovery/http/admin-storage.ts";
-import { OWNER_KEY_HEADER } from "#discovery/http/credentials.ts";
+import {
+  EXTEND_PARAMETERS,
+  LIST_PARAMETERS,
+  PURGE_PARAMETERS,
+  STORAGE_PARAMETERS,
+} from "#discovery/http/admin.ts";
+import { OWNER_KEY_HEADER } from "#discovery/http/context.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";

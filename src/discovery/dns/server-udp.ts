@@ -3,8 +3,11 @@
  * kernel's. Node reads only a few datagrams from a socket in each turn of the event loop, which bounds the time that
  * such answers take from other clients. Every other query waits for its turn in the scheduler.
  */
+
+import { randomInt } from "node:crypto";
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { fnvHashText } from "#lib/bytes/fnv.ts";
 import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
@@ -12,7 +15,6 @@ import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
 import { DNS_HEADER_BYTES, FLAG, RCODE } from "./protocol.ts";
 import { QUERY_BYTES_MAX, readQueryHead } from "./query.ts";
-import { ResponseRateLimiter } from "./rate-limit.ts";
 import { buildEmptyReply, type DnsReply } from "./reply.ts";
 import type { Responder } from "./responder.ts";
 
@@ -155,5 +157,64 @@ export class UdpServer {
     if (reply === undefined || this.#isClosed) return;
     // No callback is needed. To the client, a failed send is a lost datagram, which it retries.
     this.socket.send(reply, 0, reply.length, to.port, to.address);
+  }
+}
+
+/**
+ * The maximum number of networks that are tracked. A full bucket needs no slot. When slots collide, one network's
+ * bucket is reset.
+ */
+const SLOTS = 65_536;
+const WINDOW_MS = 1_000;
+
+/**
+ * Response rate limiting (RRL, as in BIND and Knot) for UDP, where source addresses can be forged. A network over its
+ * limit gets empty truncated replies. They amplify nothing, and a real client retries over TCP at once. BIND drops
+ * every second reply instead, which makes Go's resolver wait 5 s. We drop replies only in a flood that would delay
+ * other networks (server-udp.ts). Each network has a token bucket, stored as the time at which it is full again.
+ */
+export class ResponseRateLimiter {
+  readonly #costMs: number;
+  readonly #seed: number;
+  /** The hash of the network in each slot. */
+  readonly #networks: Uint32Array;
+  /** When each bucket is full again, in milliseconds. */
+  readonly #fullAt: Float64Array;
+
+  /**
+   * @param perSecond Replies per second for each network, at least 1. This is also the burst size.
+   * @param seed Random, so that an attacker cannot choose networks that collide.
+   * @param slots A power of two.
+   */
+  constructor(perSecond: number, seed = randomInt(2 ** 32), slots = SLOTS) {
+    this.#costMs = WINDOW_MS / perSecond;
+    this.#seed = seed;
+    this.#networks = new Uint32Array(slots);
+    this.#fullAt = new Float64Array(slots);
+  }
+
+  /** Returns whether the client may get a full reply. */
+  allow(address: string, nowMs: number): boolean {
+    const network = fnvHashText(identifyNetwork(address), this.#seed);
+    const slot = this.#chooseSlot(network, nowMs);
+    const known = this.#networks[slot] === network ? (this.#fullAt[slot] ?? 0) : 0;
+    // The extra half reply absorbs floating-point error.
+    const latest = nowMs + WINDOW_MS + this.#costMs / 2;
+    // A stored time after `latest` means that the clock was set back.
+    const full = (known > nowMs && known <= latest ? known : nowMs) + this.#costMs;
+    if (full > latest) return false;
+    this.#networks[slot] = network;
+    this.#fullAt[slot] = full;
+    return true;
+  }
+
+  /** Picks one of two slots, preferring the network's current slot and then a free one. */
+  #chooseSlot(network: number, nowMs: number): number {
+    const mask = this.#networks.length - 1;
+    const first = network & mask;
+    const second = (network >>> 16) & mask;
+    if (this.#networks[first] === network) return first;
+    if (this.#networks[second] === network) return second;
+    return (this.#fullAt[first] ?? 0) <= nowMs ? first : second;
   }
 }

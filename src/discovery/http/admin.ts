@@ -1,23 +1,31 @@
-/** The admin API: `/admin/tokens` and `/admin/tokens/TOKEN`. Results are JSON, and errors are plain text. */
-
+/**
+ * The admin API: `/admin/tokens`, `/admin/tokens/TOKEN` and `/admin/storage`. Results are JSON, and errors are plain
+ * text.
+ */
 import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
+import { boolean, type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
 import { resolveFlagValues } from "#lib/flags/parse.ts";
 import {
+  NETWORKS_MAX,
   PAGE_TOKENS_MAX,
   type PurgeResult,
   type StorageUse,
   type TokenDetails,
   type TokenList,
 } from "#wire/discovery/admin-api.ts";
-import { EXTENSION, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
+import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { getRequestLane, type HttpContext, type HttpHandler, type HttpMiddleware } from "./context.ts";
-import { getRequestCredentials } from "./credentials.ts";
+import {
+  getRequestCredentials,
+  getRequestLane,
+  type HttpContext,
+  type HttpHandler,
+  type HttpMiddleware,
+  type HttpServices,
+} from "./context.ts";
 import { decodePath, getDiscoveryUrl } from "./key-path.ts";
 import { getAllParameters, getQueryParameters, quote } from "./parameters.ts";
-import type { HttpServices } from "./services.ts";
 import { buildTokenStatus } from "./status.ts";
 import { summarizeToken } from "./token-summary.ts";
 import { JSON_TYPE } from "./v2-error.ts";
@@ -143,4 +151,42 @@ export function readParameters<F extends FlagTable>(table: F, parameters: URLSea
 
 function rejectParameter(problem: string, options?: AdviceOptions): never {
   throw new RefusedError("bad_parameter", problem, options);
+}
+
+// ---- storage: `/admin/storage` lists the networks, and `/admin/storage/purge` deletes tokens in bulk
+
+export const STORAGE_PARAMETERS = { limit: integer("maximum number of networks", 100, 1, NETWORKS_MAX) };
+
+export const PURGE_PARAMETERS = {
+  ...PURGE_FILTERS,
+  confirm: boolean("delete the tokens, instead of only counting them"),
+  cursor: LIST_PARAMETERS.cursor,
+};
+
+export function handleShowStorage({ discovery }: HttpServices): HttpHandler {
+  return (c) =>
+    Promise.resolve(
+      adminJsonResponse(
+        discovery.describeStorage(readParameters(STORAGE_PARAMETERS, getQueryParameters(c)).limit),
+      ),
+    );
+}
+
+/** Responds with one step of a purge. The cursor is the registry's cursor, encoded as base64url. */
+export function handlePurgeTokens({ discovery }: HttpServices): HttpHandler {
+  return async (c) => {
+    const given = readParameters(PURGE_PARAMETERS, await getAllParameters(c));
+    const { networks, next } = await discovery.evictor.purge(
+      {
+        networks: given.network,
+        label: given.label,
+        olderThanMs: given.olderThan,
+        newerThanMs: given.newerThan,
+        includesProtected: given.includeProtected,
+      },
+      given.cursor === "" ? undefined : Buffer.from(given.cursor, "base64url").toString(),
+      given.confirm ? c.get("caller") : undefined,
+    );
+    return adminJsonResponse({ networks, next: next && Buffer.from(next).toString("base64url") });
+  };
 }

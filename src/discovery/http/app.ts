@@ -5,18 +5,30 @@
 import { Hono } from "hono";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { loadLate } from "#lib/load-late.ts";
+import { forgetRequest, measureLargeHead } from "#wire/server/held-request.ts";
+import { SIZES } from "../config/memory-plan.ts";
 import { describeForClient } from "../registry/store.ts";
+import { hashToken } from "../rules/hash-token.ts";
+import type { EndpointLabel } from "../service/metrics.ts";
 import {
   handleDeleteToken,
   handleExtendToken,
   handleListTokens,
+  handlePurgeTokens,
+  handleShowStorage,
   handleShowToken,
   requireAdminKey,
 } from "./admin.ts";
-import { handlePurgeTokens, handleShowStorage } from "./admin-storage.ts";
-import { allowOnly, allowOnlyOnKeys } from "./allow-only.ts";
 import { BrowserPages } from "./browser/pages.ts";
-import type { App, HttpEnv, HttpHandler } from "./context.ts";
+import {
+  type App,
+  getNodeBindings,
+  getRequestCharge,
+  type HttpContext,
+  type HttpEnv,
+  type HttpHandler,
+  type HttpServices,
+} from "./context.ts";
 import {
   handleAbout,
   handleAsset,
@@ -31,12 +43,11 @@ import {
 } from "./endpoints.ts";
 import { toPlainErrorResponse } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
-import { parseUrlPath } from "./key-path.ts";
+import { parseKeyNames, parseUrlPath } from "./key-path.ts";
 import { handleCreateToken } from "./new.ts";
-import { observeRequests } from "./observe.ts";
-import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
 import { handleDeleteKey, handleKeyError, handlePutKey, handleReadKey, limitReads } from "./token.ts";
+import { plainTextError, V2Rejection } from "./v2-error.ts";
 
 /** The health check writes to the registry, so all requests within this time share one check. */
 const HEALTH_CACHE_MS = 1000;
@@ -139,4 +150,96 @@ function createDiscoveryRoutes(services: HttpServices, browser: BrowserPages): A
   );
   app.all("/*", wrapKeyRoute(otherMethods));
   return app;
+}
+
+type Reject = (message: string, headers: Readonly<Record<string, string>>) => Response;
+
+/**
+ * The last route of a path, which answers OPTIONS and rejects every other method. hono's `methodNotAllowed` does not
+ * work here: it reacts to a 404, which never occurs because the discovery protocol handles all remaining paths.
+ * @param methods The methods of the path's routes, as in an Allow header.
+ */
+function allowOnly(
+  methods: string,
+  reject: Reject = (message, headers) => plainTextError(405, message, headers),
+): HttpHandler {
+  const headers = { Allow: `${methods}, OPTIONS` };
+  return ({ req: { method } }) =>
+    method === "OPTIONS"
+      ? new Response(null, { status: 204, headers })
+      : reject(`${method} is not allowed on this path; allowed: ${headers.Allow}`, headers);
+}
+
+/** Like `allowOnly`, with an error in etcd's JSON. */
+function allowOnlyOnKeys(methods: string): HttpHandler {
+  return allowOnly(methods, (message, headers) => {
+    throw new V2Rejection("methodNotAllowed", message, headers);
+  });
+}
+
+/**
+ * Counts and times the requests of an endpoint, and logs them at debug level. Only the hashes of tokens are logged.
+ * Wraps a handler, and is the last to read its request. This is not a middleware, because each middleware adds
+ * several promises to every request.
+ * @param fail Turns the errors of `handle` into responses, so that they are counted too.
+ */
+function observeRequests(
+  services: HttpServices,
+  endpoint: EndpointLabel,
+  handle: HttpHandler,
+  fail: (
+    services: HttpServices,
+    c: HttpContext,
+    error: unknown,
+  ) => Response | Promise<Response> = toPlainErrorResponse,
+): HttpHandler {
+  const { metrics, logger, clients, options } = services;
+  return async (c) => {
+    const startedAt = performance.now();
+    let response: Response;
+    try {
+      response = await handle(c);
+    } catch (error) {
+      if (error instanceof Error) c.error = error;
+      response = await fail(services, c, error);
+    }
+    const { method, path, url } = c.req;
+    const { status } = response;
+    const isPoll = endpoint === "token" && url.includes("wait=true");
+    metrics.countResponse(endpoint, method, status, isPoll ? undefined : startedAt);
+    if (options.logLevel === "debug")
+      logger.debug("request", {
+        method,
+        ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
+        status,
+        "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
+        "remote-addr": clients.getAddress(c),
+      });
+    if (c.get("isLongLived") === true) holdResponse(c);
+    return response;
+  };
+}
+
+/** Charges a long poll or live page to the memory budget, and drops its request. */
+function holdResponse(c: HttpContext): void {
+  const connection = getNodeBindings(c);
+  if (connection === undefined) return;
+  const { incoming, outgoing } = connection;
+  const charge = getRequestCharge(c);
+  charge?.add(SIZES.openResponse);
+  outgoing.once("close", () => charge?.add(-SIZES.openResponse));
+  // hono may have its own list of the headers. Emptying that list is not worth the time for an ordinary request.
+  if (measureLargeHead(incoming) > 0) {
+    const { headers } = c.req.raw;
+    for (const name of Array.from(headers.keys())) headers.delete(name);
+  }
+  forgetRequest(incoming);
+}
+
+/** Even an invalid path may contain a token, so the path itself is never logged. */
+function getKeyLogFields(path: string): Readonly<Record<string, string>> {
+  const name = parseKeyNames(path)?.at(-1);
+  return name === undefined
+    ? { path: "other" }
+    : { "token-hash": hashToken(name.token), node: name.node.type };
 }

@@ -1,10 +1,18 @@
-/** The service's types for hono: what routes and middleware find in a request's context. */
-
+/** What every route works with: the service's dependencies, and the types for a request's context in hono. */
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
+import type { HostPort } from "#lib/host-port.ts";
 import { type Charge, getCharge } from "#lib/limits/memory-budget.ts";
 import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import type { ServedZone } from "#wire/discovery/about.ts";
+import type { ServerTls } from "#wire/pki/tls.ts";
+import { parseAuthorizationKey, type RequestCredentials } from "../access/access.ts";
+import type { SignInLink } from "../access/sign-in-link.ts";
+import type { FrontEnds } from "../registry/front-ends.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import type { Caller } from "../rules/requests.ts";
+import type { ProtocolServices } from "../service/protocol-services.ts";
 
 export interface HttpEnv {
   Bindings: HttpBindings & {
@@ -48,4 +56,50 @@ export function getRequestLane(c: HttpContext): Lane {
 export function getRequestCharge(c: HttpContext): Charge | undefined {
   const socket = getNodeBindings(c)?.incoming.socket;
   return socket && getCharge(socket);
+}
+
+/** The dependencies and settings that all routes share. */
+export interface HttpServices extends ProtocolServices, ConsoleOptions {
+  /** Undefined if DNS is disabled. */
+  readonly dns?: PublishedNames | undefined;
+  /** Undefined without an https address. */
+  readonly tls?: Pick<ServerTls, "material"> | undefined;
+  /** Undefined unless the service obtains its certificate through ACME. */
+  readonly certificate?: { readonly renewal: { readonly at: number; readonly error: string } } | undefined;
+  /** Undefined with SQLite. */
+  readonly frontEnds?: FrontEnds | undefined;
+}
+
+/** The parts of the console that the command line provides. */
+export interface ConsoleOptions {
+  /** Only for a service without `--admin-key`. */
+  readonly signInLink?: SignInLink | undefined;
+  /** The zone check of `quorate doctor`. It is passed in because the service may not import the tools. */
+  readonly diagnoseZone?: ((zone: ServedZone) => Promise<ZoneReport>) | undefined;
+}
+
+export interface ZoneReport {
+  readonly seen: string;
+  readonly findings: readonly {
+    readonly severity: "error" | "warning" | "unchecked";
+    readonly what: string;
+    readonly fix: string;
+  }[];
+}
+
+/** The part of the DNS server that pages and `?domain` show. */
+interface PublishedNames {
+  readonly addresses: readonly HostPort[];
+  listRecords(cluster: TokenCluster): readonly RRset[];
+  /** Returns the domain for `--discovery-srv`, or undefined if the token has none. */
+  getDomain(cluster: TokenCluster): string | undefined;
+}
+
+// ---- keys
+// Keys in HTTP headers. A key in a query is never accepted, because proxies log URLs.
+
+export const OWNER_KEY_HEADER = "X-Quorate-Owner-Key";
+
+export function getRequestCredentials({ clients }: HttpServices, c: HttpContext): RequestCredentials {
+  return { from: clients.getAddress(c), key: parseAuthorizationKey(c.req.header("authorization")) };
 }

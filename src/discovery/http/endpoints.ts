@@ -5,14 +5,12 @@ import { VERSION } from "#lib/version.ts";
 import type { About } from "#wire/discovery/about.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset, getAssetName } from "#wire/web/assets.ts";
-import { listServedZones } from "../config/served-zones.ts";
+import { listServedZones } from "../config/zones.ts";
 import { describeForClient } from "../registry/store.ts";
 import type { Discovery } from "../service/service.ts";
 import type { BrowserPages, HealthCheck } from "./browser/pages.ts";
 import { formatExactDuration } from "./browser/time-text.ts";
-import type { HttpHandler } from "./context.ts";
-import { getRequestCredentials } from "./credentials.ts";
-import type { HttpServices } from "./services.ts";
+import { getRequestCredentials, type HttpHandler, type HttpServices } from "./context.ts";
 import { plainTextError } from "./v2-error.ts";
 import { buildWarningHeader } from "./warning-header.ts";
 

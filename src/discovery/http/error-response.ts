@@ -4,9 +4,8 @@ import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { describeForClient } from "../registry/store.ts";
 import { RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
 import { logFailure } from "../service/log-failure.ts";
-import type { HttpContext } from "./context.ts";
+import type { HttpContext, HttpServices } from "./context.ts";
 import { parseKeyNames } from "./key-path.ts";
-import type { HttpServices } from "./services.ts";
 import { getV2ErrorStatus, plainTextError, toV2ErrorName, V2Rejection } from "./v2-error.ts";
 
 /**

@@ -8,10 +8,9 @@ import type { TokenCluster } from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
-import { getNodeBindings, type HttpContext } from "./context.ts";
+import { getNodeBindings, type HttpContext, type HttpServices } from "./context.ts";
 import type { KeyName } from "./key-path.ts";
 import { parseBooleanParameter, quote } from "./parameters.ts";
-import type { HttpServices } from "./services.ts";
 import { V2Rejection, v2Response } from "./v2-error.ts";
 import { formatEventBody, memberNode } from "./v2-node.ts";
 

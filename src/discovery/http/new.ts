@@ -13,10 +13,14 @@ import { deriveIdempotency } from "../rules/idempotency.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
 import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
-import type { HttpContext, HttpHandler } from "./context.ts";
-import { getRequestCredentials, OWNER_KEY_HEADER } from "./credentials.ts";
+import {
+  getRequestCredentials,
+  type HttpContext,
+  type HttpHandler,
+  type HttpServices,
+  OWNER_KEY_HEADER,
+} from "./context.ts";
 import { getAllParameters, getFormParameters, getQueryString, quote } from "./parameters.ts";
-import type { HttpServices } from "./services.ts";
 import { buildWarningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;

@@ -24,7 +24,7 @@ import {
 import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
-import type { OpenPolls } from "../access/open-polls.ts";
+import type { OpenPolls } from "../access/client-limits.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
 import type { App } from "./context.ts";
 import { fetchHead } from "./head.ts";

@@ -10,11 +10,9 @@ import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
 import { readStoredMessage } from "../rules/signed/stored-messages.ts";
-import { getRequestLane, type HttpContext } from "./context.ts";
-import { getRequestCredentials } from "./credentials.ts";
+import { getRequestCredentials, getRequestLane, type HttpContext, type HttpServices } from "./context.ts";
 import { parseKeyNames } from "./key-path.ts";
 import { getQueryParameters, readBodyText } from "./parameters.ts";
-import type { HttpServices } from "./services.ts";
 import { V2Rejection, v2Response } from "./v2-error.ts";
 
 export function wantsSigned(c: HttpContext): boolean {

@@ -39,8 +39,7 @@ import {
 } from "../rules/signed/current-members.ts";
 import { getStoredDescriptor, getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
-import type { HttpContext } from "./context.ts";
-import type { HttpServices } from "./services.ts";
+import type { HttpContext, HttpServices } from "./context.ts";
 import { v2Response } from "./v2-error.ts";
 import { buildWarningHeader } from "./warning-header.ts";
 

@@ -3,12 +3,14 @@
  * This is the subset of etcd's v2 keys API that its discovery client uses.
  */
 
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { LIFETIME_HEADER } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { SEND_KEY } from "../access/access.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
@@ -16,9 +18,14 @@ import type { RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import { NO_DNS_NAME } from "../rules/warnings.ts";
 import type { BrowserPages, KeyLookup } from "./browser/pages.ts";
-import { getRequestLane, type HttpContext, type HttpHandler } from "./context.ts";
-import { getRequestCredentials } from "./credentials.ts";
-import { createUnknownCustomTokenError, putSize } from "./custom-keys.ts";
+import {
+  getRequestCredentials,
+  getRequestLane,
+  type HttpContext,
+  type HttpHandler,
+  type HttpServices,
+  OWNER_KEY_HEADER,
+} from "./context.ts";
 import { toPlainErrorResponse, toV2Rejection } from "./error-response.ts";
 import { findCustomNameProblem, type KeyName, parseKeyNames } from "./key-path.ts";
 import { serveOwnKeyPoll, servePoll } from "./long-poll.ts";
@@ -29,7 +36,6 @@ import {
   parseBooleanParameter,
   quote,
 } from "./parameters.ts";
-import type { HttpServices } from "./services.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
 import { respondWithStatus, wantsStatus } from "./status.ts";
 import { plainTextError, V2Rejection, v2Error, v2Response } from "./v2-error.ts";
@@ -371,4 +377,55 @@ function formatFullKey(key: KeyName): string {
   const { node } = key;
   if (node.type === "member") return `${key.key}/${node.id}`;
   return node.type === "none" ? `${key.key}/${node.name.slice(0, 80)}` : key.key;
+}
+
+// ---- custom tokens
+// Creates custom tokens with `PUT /v2/keys/ANY/PATH/_config/size` and `value=N`, as etcd's guides do with a real etcd.
+// token.ts handles all other requests below `/v2/keys`.
+
+/** Builds the error for an unknown custom token, with the command that creates it. */
+function createUnknownCustomTokenError({ key }: KeyName, baseUrl: string): V2Rejection {
+  const path = key.split("/").map(encodeURIComponent).join("/");
+  return new V2Rejection(
+    "keyNotFound",
+    `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}/v2/keys${path}/_config/size -d value=3`,
+  );
+}
+
+/**
+ * Creates a custom token.
+ * @param value The size as text, or null if it is missing.
+ */
+async function putSize(
+  services: HttpServices,
+  c: HttpContext,
+  key: KeyName,
+  value: string | null,
+  prevExist: boolean | undefined,
+  label: string | undefined,
+): Promise<Response> {
+  const { access, discovery, rateLimit } = services;
+  if (key.kind === "minted") {
+    throw new V2Rejection("readOnly", "the size of a token cannot be changed; get a new token instead");
+  }
+  if (value === null || !/^\d+$/.test(value) || !Number.isSafeInteger(Number(value))) {
+    const given = value === null ? "is missing" : `is ${quote(value)}`;
+    throw new V2Rejection("invalidField", `the size ${given}; expected value=N, the number of members`);
+  }
+  const credentials = getRequestCredentials(services, c);
+  rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
+  const caller = access.authenticateCreator(credentials, SEND_KEY);
+  if (prevExist !== undefined) {
+    const exists = (await discovery.find(key.token)).type === "live";
+    if (exists !== prevExist)
+      throw new V2Rejection(exists ? "alreadyExists" : "keyNotFound", `${key.key}/_config/size`);
+  }
+  const owner = access.generateOwnerKey();
+  const { cluster, created, index } = await discovery.createCustom(key.token, Number(value), {
+    caller,
+    label: label && copyStrings(label),
+    ownerKeyHash: owner?.hash,
+  });
+  const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;
+  return v2Response(created ? 201 : 200, formatEventBody("set", sizeNode(key, cluster)), index, headers);
 }

@@ -6,7 +6,6 @@
 import { assert } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { checkDomain } from "./check-domain.ts";
 import {
   getMemberRole,
   hasRegistered,
@@ -28,6 +27,7 @@ import {
   type NewMember,
 } from "./conflicts.ts";
 import { buildDeclaredMembers } from "./declare-members.ts";
+import { checkDomain } from "./domain-name.ts";
 import { checkLabel, checkSrvName } from "./label.ts";
 import { computeDiscoveryMemberId, getIdForProtocol } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";

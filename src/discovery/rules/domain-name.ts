@@ -2,6 +2,7 @@
 import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
 import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import type { Token } from "./cluster.ts";
+import { rejectRequest } from "./rejection.ts";
 
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
 export const DOMAIN_LENGTH_MAX = 253;
@@ -65,4 +66,29 @@ export function getCustomLabel(token: Token): string | undefined {
 export function plainLabelToToken(label: string): Token | undefined {
   if (isMintedToken(label)) return label;
   return isHostLabel(label) ? ((CUSTOM_FOLDER + label) as Token) : undefined;
+}
+
+/**
+ * Checks a domain, and returns it in normalised form.
+ * @throws RefusedError bad_domain, domain_not_allowed.
+ */
+export function checkDomain(allowedDomains: readonly string[], text: string): string {
+  const domain = normalizeDomain(text);
+  if (domain === undefined)
+    return rejectRequest(
+      "bad_domain",
+      `${JSON.stringify(text)} is not a domain: expected a name such as "example.com"`,
+      {
+        advice: /[^ -~]/.test(text) ? "write an international name in its ASCII form, with xn--" : undefined,
+      },
+    );
+  // In a zone that holds both tokens and domains, a domain with a hashed label would add records to another cluster's
+  // name.
+  if (domain.split(".").some(isHashedLabel))
+    rejectRequest("bad_domain", `${domain} has the form of a token's own DNS name: choose another domain`);
+  if (allowedDomains.some((allowed) => isWithin(domain, allowed))) return domain;
+  const allowed = allowedDomains.length === 0 ? "none" : allowedDomains.join(", ");
+  return rejectRequest("domain_not_allowed", `the domain ${domain} is not allowed (allowed: ${allowed})`, {
+    advice: "the operator can allow it with --dns-allow-domain",
+  });
 }

@@ -3,9 +3,8 @@
 import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
-import type { OpenPolls } from "../access/open-polls.ts";
+import type { OpenPolls, RateLimit } from "../access/client-limits.ts";
 import type { PublicUrls } from "../access/public-url.ts";
-import type { RateLimit } from "../access/rate-limit.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";

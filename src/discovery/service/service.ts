@@ -10,9 +10,9 @@ import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
-import type { HealthCounts } from "../registry/health-tally.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
+import type { HealthCounts } from "../registry/usage.ts";
 import {
   isSealed,
   type MemberId,
@@ -53,12 +53,10 @@ import type { DiscoveryOptions } from "./discovery-options.ts";
 import { EventLog, REFUSAL_EVENTS, type TokenChange } from "./event-log.ts";
 import { Evictor } from "./evictor.ts";
 import { ExpiryCollector } from "./expiry.ts";
-import type { LimitFlag } from "./limit-log.ts";
-import { LiveTokens } from "./live-tokens.ts";
+import { createTokenClock, LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import { StorageLimit, type StorageState } from "./storage-limit.ts";
-import { createTokenClock } from "./token-clock.ts";
+import { type LimitFlag, StorageLimit, type StorageState } from "./storage-limit.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** How often the trusted time and the activity are stored. After a crash, the next start continues from there. */

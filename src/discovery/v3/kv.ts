@@ -1,5 +1,4 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
-
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
@@ -9,7 +8,6 @@ import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import type { MemberId, Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { CONNECTION_HEADER, parseConnectionName } from "../rules/connection-name.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, rejectRequest } from "../rules/rejection.ts";
 import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
@@ -160,4 +158,19 @@ function rejectMissing(token: Token, found: Exclude<TokenLookup, { type: "live" 
     : rejectRequest("token_unknown", "this custom token does not exist or has expired", {
         advice: `create it: etcdctl put /_etcd/registry/${name}/_config/size 3`,
       });
+}
+
+/**
+ * A load balancer names each client connection in this header. A v3 registration that is retried after a lost response
+ * has the same name, while a registration from a restarted member has a different name. Nothing in etcd's v3 requests
+ * tells these cases apart.
+ */
+const CONNECTION_HEADER = "x-quorate-connection";
+
+/** A longer name is ignored, because it would be stored with the member. */
+const NAME_LENGTH_MAX = 128;
+
+/** Returns the name in the header, or undefined if the header is missing or too long. */
+export function parseConnectionName(header = ""): string | undefined {
+  return header === "" || header.length > NAME_LENGTH_MAX ? undefined : header;
 }

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { OpenPolls } from "#discovery/access/open-polls.ts";
+import { OpenPolls } from "#discovery/access/client-limits.ts";
 
 test("a poll that ends twice frees only its own slot", () => {
   const onLimit = vi.fn<(client: string) => void>();

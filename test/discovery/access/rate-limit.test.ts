@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RateLimit } from "#discovery/access/rate-limit.ts";
+import { RateLimit } from "#discovery/access/client-limits.ts";
 
 test("only the requests beyond the rate count as rejected", () => {
   const limit = new RateLimit(1, () => 0);

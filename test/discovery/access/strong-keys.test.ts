@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startSession } from "#discovery/http/console/session.ts";
+import { startSession } from "#discovery/http/console/sign-in.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeConnection, openHarness } from "../http/harness.ts";

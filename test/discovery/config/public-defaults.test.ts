@@ -6,7 +6,7 @@ import { connect } from "node:http2";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
-import { chooseHsts, listCaaRecords } from "#discovery/config/zone-isolation.ts";
+import { chooseHsts, listCaaRecords } from "#discovery/config/zones.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ResponseRateLimiter } from "#discovery/dns/rate-limit.ts";
+import { ResponseRateLimiter } from "#discovery/dns/server-udp.ts";
 
 const createLimiter = (perSecond: number, slots?: number): ResponseRateLimiter =>
   new ResponseRateLimiter(perSecond, 1, slots);

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { bindUdp } from "#discovery/dns/bind.ts";
+import { bindUdp } from "#discovery/dns/server.ts";
 import { type UdpHandler, UdpServer } from "#discovery/dns/server-udp.ts";
 import { UdpClient } from "./support/ask.ts";
 

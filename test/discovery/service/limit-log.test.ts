@@ -1,5 +1,5 @@
 import { beforeEach, expect, test, vi } from "vitest";
-import { createLimitLog } from "#discovery/service/limit-log.ts";
+import { createLimitLog } from "#discovery/service/storage-limit.ts";
 import { type LogFields, silentLogger } from "#lib/log/logger.ts";
 
 beforeEach(() => {

@@ -4,8 +4,7 @@ import type { Registry } from "#discovery/registry/registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import { LiveTokens } from "#discovery/service/live-tokens.ts";
-import { createTokenClock } from "#discovery/service/token-clock.ts";
+import { createTokenClock, LiveTokens } from "#discovery/service/live-tokens.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { NOW, newCluster, rules, TOKEN } from "../support/make.ts";
 

@@ -1,7 +1,6 @@
 /** The exact bounds of `StorageLimit`, over a registry whose use the test sets. */
 import { expect, test } from "vitest";
-import { HealthTally } from "#discovery/registry/health-tally.ts";
-import { type History, NetworkSums, type Space } from "#discovery/registry/usage.ts";
+import { HealthTally, type History, NetworkSums, type Space } from "#discovery/registry/usage.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
 import { StorageLimit, type StorageOptions } from "#discovery/service/storage-limit.ts";

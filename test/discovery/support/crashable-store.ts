@@ -2,11 +2,8 @@
 import { join } from "node:path";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import type { CopySource, CopyTarget } from "#discovery/registry/copy/copy-registry.ts";
-import { EtcdLocation } from "#discovery/registry/copy/etcd-location.ts";
-import { openEtcdSource } from "#discovery/registry/copy/etcd-source.ts";
-import { EtcdTarget } from "#discovery/registry/copy/etcd-target.ts";
-import { openSqliteSource } from "#discovery/registry/copy/sqlite-source.ts";
-import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
+import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/copy/etcd-copy.ts";
+import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";

@@ -4,7 +4,7 @@ import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
-import { SqliteTarget } from "#discovery/registry/copy/sqlite-target.ts";
+import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";

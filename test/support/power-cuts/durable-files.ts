@@ -22,7 +22,7 @@ import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { verifyAs } from "#client/signed/verify-state.ts";
-import { PartialFile } from "#discovery/registry/sqlite/partial-file.ts";
+import { PartialFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import { readDatabases } from "#etcd/data-dir/has-member-data.ts";
 import { BackendWriter } from "#etcd/storage/backend-writer.ts";
 import { BatchWriter } from "#etcd/storage/batch.ts";

@@ -6,8 +6,7 @@ import type { ErrorCode } from "#lib/error-codes.ts";
 import { copyable } from "#wire/web/copyable.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
-import { renderAboutSection } from "./about-section.ts";
-import { renderDate } from "./time-text.ts";
+import { formatExactDuration, renderDate } from "./time-text.ts";
 
 export interface RejectedForm {
   readonly input: URLSearchParams;
@@ -188,4 +187,34 @@ function findInvalidField(rejected: RejectedForm | undefined): Field | undefined
 function renderFieldError(field: Field, rejected: RejectedForm | undefined): Markup | "" {
   if (rejected === undefined || findInvalidField(rejected) !== field) return "";
   return html`<p class="error" id="error" role="alert">${formatMessageHtml(rejected.message)}</p>`;
+}
+
+/**
+ * The part of the home page that names the operator, the lifetime of tokens and the stored data.
+ * This text tells users what the service stores and logs. Update it when the data in rules/cluster.ts or the events in
+ * service/event-log.ts change.
+ */
+function renderAboutSection(options: ServeOptions): Markup {
+  const { contact, tokenTtlMs, reportTtlMs, dnsAllowedDomains, listenDns } = options;
+  const lifetime = formatExactDuration(tokenTtlMs);
+  const signed =
+    reportTtlMs === undefined
+      ? "does not expire once its cluster has reported"
+      : `expires ${formatExactDuration(reportTtlMs)} after its cluster\u2019s last report`;
+  return html`<section aria-labelledby="about">
+<h2 id="about">About this service</h2>
+<dl class="about">
+${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${contact}">${contact}</a></dd>`}
+<dt>Lifetime</dt>
+<dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with declared members${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
+<dt>Stored</dt>
+<dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
+<dt>Visible to</dt>
+<dd>The operator, and anybody who has the discovery URL.${listenDns.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
+<dt>After expiry</dt>
+<dd>An expired or deleted token is remembered with its creator&rsquo;s IP address for ${lifetime}. For a deleted signed token, this can last up to a year.</dd>
+<dt>Logs</dt>
+<dd>The log has IP addresses, labels, members&rsquo; names and URLs, and a hash of each token. The operator decides how long logs and backups are kept.</dd>
+</dl>
+</section>`;
 }

@@ -1,10 +1,12 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
-
-import { html } from "hono/html";
+import { html, raw } from "hono/html";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
-import { RefusedError } from "#lib/errors.ts";
+import type { Discovery } from "#discovery/service/service.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { cacheResult } from "#lib/limits/cache-result.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { copyable } from "#wire/web/copyable.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
@@ -12,21 +14,26 @@ import { seeOther } from "#wire/web/forms.ts";
 import {
   getRelativeRoot,
   type Link,
+  type Markup,
   type Page,
   type PageContent,
   renderPageResponse,
 } from "#wire/web/page.ts";
-import { banner, formatMessageHtml } from "#wire/web/status.ts";
-import { getRequestCharge, getRequestLane, type HttpContext, type HttpHandler } from "../context.ts";
-import { OWNER_KEY_HEADER } from "../credentials.ts";
+import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
+import {
+  getRequestCharge,
+  getRequestLane,
+  type HttpContext,
+  type HttpHandler,
+  type HttpServices,
+  OWNER_KEY_HEADER,
+} from "../context.ts";
 import { getDiscoveryUrl, type KeyName } from "../key-path.ts";
 import { getAllParameters } from "../parameters.ts";
-import type { HttpServices } from "../services.ts";
 import { getV2ErrorStatus, type V2Rejection } from "../v2-error.ts";
+import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 import { renderClusterPage } from "./cluster-page.ts";
 import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
-import { renderOwnerKeyPage } from "./owner-key-page.ts";
-import { createStatusPage } from "./status-page.ts";
 
 /** The maximum number of live pages per cluster, which bounds the work for one change. Beyond it, a page reconnects. */
 const CLUSTER_STREAMS_MAX = 200;
@@ -197,4 +204,65 @@ function withHealth({ title, main }: PageContent, failure: string | undefined): 
           html`<p>${formatMessageHtml(failure)}</p><p>New tokens and registrations may fail. Running clusters are not affected. Check the service&rsquo;s log.</p>`,
         );
   return { title, main: html`<div id="health">${notice}</div>${main}` };
+}
+
+/**
+ * The page that shows a new token's owner key. The service keeps only a hash, so it cannot show the key again.
+ * @param tokenLink The relative path to the token's page.
+ */
+function renderOwnerKeyPage(tokenLink: string, ownerKey: string): PageContent {
+  const title = "Token created";
+  return {
+    title,
+    main: html`${verdict("good", title, "Save the owner key now. It is shown only once.")}
+<section aria-labelledby="owner-key">
+<h2 id="owner-key">Owner key</h2>
+${copyable(ownerKey, "Copy the owner key")}
+<p class="hint">You need it to delete the token or a registration. Members do not need it.</p>
+</section>
+<nav class="guides" aria-label="Next step"><a href="${tokenLink}"><b>Continue to the token</b> Discovery URL and start commands</a></nav>`,
+  };
+}
+
+/** All visitors share the totals, which are read from the registry and rendered at most once in this interval. */
+const CACHE_MS = 10_000;
+
+/**
+ * The public page `/status`. It shows neither rejected requests nor storage, which would tell an attacker how far a
+ * flood has got.
+ * Returns a function that renders the page from the health check's result.
+ */
+function createStatusPage(discovery: Discovery): (failure: string | undefined) => Promise<PageContent> {
+  const figures = cacheResult(CACHE_MS, () => readFigures(discovery));
+  return async (failure) => ({
+    title: "Status",
+    main: html`${renderVerdict(discovery, failure)}${await figures()}`,
+  });
+}
+
+function renderVerdict(discovery: Discovery, failure: string | undefined): Markup {
+  if (failure !== undefined)
+    return verdict(
+      "bad",
+      "The service is failing",
+      "New tokens and registrations may fail. Running clusters are not affected.",
+    );
+  if (discovery.storage.problem !== undefined)
+    return verdict(
+      "warning",
+      "The service is full",
+      "It is rejecting new tokens for now. Members can still register with existing tokens.",
+    );
+  return verdict("good", "All systems operational", "You can create tokens, and members can register.");
+}
+
+async function readFigures(discovery: Discovery): Promise<Markup> {
+  const view = await ActivityView.open(discovery, "month").catch((error: unknown) => {
+    if (!(error instanceof EnvironmentError)) throw error;
+  });
+  if (view === undefined) return html`<p class="empty">The totals are unavailable.</p>`;
+  const figures = await html`<section aria-labelledby="totals"><h2 id="totals">Last ${PERIOD_NAMES.month}</h2>
+${view.renderCharts([view.buildCountSeries("created"), view.buildCountSeries("completed"), view.buildCountSeries("queries")])}</section>
+${view.renderOutages()}`;
+  return raw(String(figures));
 }

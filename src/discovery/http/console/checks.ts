@@ -2,15 +2,18 @@
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
+import { logFailure } from "#discovery/service/log-failure.ts";
 import type { StorageState } from "#discovery/service/storage-limit.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import type { Logger } from "#lib/log/logger.ts";
+import type { ServedZone } from "#wire/discovery/about.ts";
 import { findCertificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import type { Link, Markup } from "#wire/web/page.ts";
 import type { Tone } from "#wire/web/status.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { renderDate, renderTimeAgo } from "../browser/time-text.ts";
+import type { ZoneReport } from "../context.ts";
 import type { AttentionResult } from "./attention-scan.ts";
-import type { CheckedZones } from "./zone-checks.ts";
 
 export interface ServiceCheck {
   /** The name of the checked part, and the page with its details. */
@@ -157,4 +160,57 @@ export function checkClusters({ count, ownCount, isReading }: AttentionResult): 
   }
   if (isReading) return { link, tone: "pending", summary: "Reading the registry" };
   return { link, tone: "good", summary: `No cluster needs attention${note}` };
+}
+
+/** How long a result stays fresh. The next visit after this time starts another check. */
+const FRESH_MS = 60_000;
+const FAILED: ZoneReport = {
+  seen: "the check failed",
+  findings: [
+    { severity: "unchecked", what: "the service's log has the error", fix: "run `quorate doctor` instead" },
+  ],
+};
+
+export interface CheckedZones {
+  readonly reports: readonly ZoneReport[];
+  /** Milliseconds since 1970. */
+  readonly checkedAt: number;
+}
+
+/**
+ * Runs the delegation check of `quorate doctor` in the background, because name servers can take seconds to time out.
+ */
+export class ZoneChecks {
+  readonly #zones: readonly ServedZone[];
+  readonly #diagnose: (zone: ServedZone) => Promise<ZoneReport>;
+  readonly #logger: Logger;
+  #last: CheckedZones | undefined;
+  #nextAt = 0;
+
+  constructor(
+    zones: readonly ServedZone[],
+    diagnose: (zone: ServedZone) => Promise<ZoneReport>,
+    logger: Logger,
+  ) {
+    this.#zones = zones;
+    this.#diagnose = diagnose;
+    this.#logger = logger;
+  }
+
+  /** Returns the last result at once, or undefined until the first check ends. @param now Milliseconds since 1970. */
+  read(now: number): CheckedZones | undefined {
+    if (performance.now() >= this.#nextAt) void this.#check(now);
+    return this.#last;
+  }
+
+  async #check(checkedAt: number): Promise<void> {
+    this.#nextAt = Number.POSITIVE_INFINITY;
+    try {
+      this.#last = { reports: await Promise.all(this.#zones.map((zone) => this.#diagnose(zone))), checkedAt };
+    } catch (error) {
+      logFailure(this.#logger, "check of the DNS delegation", error);
+      this.#last = { reports: [FAILED], checkedAt };
+    }
+    this.#nextAt = performance.now() + FRESH_MS;
+  }
 }

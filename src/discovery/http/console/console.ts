@@ -17,11 +17,17 @@ import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { seeOther } from "#wire/web/forms.ts";
 import { banner } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
-import { type App, getRequestLane, type HttpContext, type HttpEnv, type HttpHandler } from "../context.ts";
+import {
+  type App,
+  getRequestLane,
+  type HttpContext,
+  type HttpEnv,
+  type HttpHandler,
+  type HttpServices,
+} from "../context.ts";
 import { toPlainErrorResponse } from "../error-response.ts";
 import { parseKeyNames, parseUrlPath } from "../key-path.ts";
 import { getAllParameters, getFormParameters, getQueryParameters } from "../parameters.ts";
-import type { HttpServices } from "../services.ts";
 import { type AttentionResult, AttentionScan, SCAN_LIMITS } from "./attention-scan.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
 import {
@@ -35,8 +41,7 @@ import {
 import { serveNetworks } from "./networks-page.ts";
 import { OverviewPage } from "./overview-page.ts";
 import { FILTERS, type ListQuery, searchStore, selectAttention } from "./select-tokens.ts";
-import { addSignIn } from "./sign-in.ts";
-import { renderDisabledPage } from "./sign-in-page.ts";
+import { addSignIn, renderDisabledPage } from "./sign-in.ts";
 import { TokenLinks } from "./token-links.ts";
 import {
   renderDeletePage,

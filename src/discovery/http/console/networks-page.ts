@@ -21,9 +21,8 @@ import { getRelativeRoot, type Markup, type Page, type PageContent } from "#wire
 import { banner, formatMessageHtml } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
-import type { HttpContext, HttpHandler } from "../context.ts";
+import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import { getFormParameters, getQueryParameters } from "../parameters.ts";
-import type { HttpServices } from "../services.ts";
 
 const ROWS_MAX = 50;
 const INPUTS = [

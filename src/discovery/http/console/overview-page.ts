@@ -2,15 +2,16 @@
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
-import { listServedZones } from "#discovery/config/served-zones.ts";
+import { listServedZones } from "#discovery/config/zones.ts";
 import type { Period } from "#discovery/rules/activity.ts";
 import { parsePemCertificates } from "#wire/pki/key-pair.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { badge, formatMessageHtml, verdict } from "#wire/web/status.ts";
 import { ActivityView, PERIOD_NAMES } from "../browser/activity-view.ts";
-import type { HttpServices } from "../services.ts";
+import type { HttpServices } from "../context.ts";
 import type { AttentionResult } from "./attention-scan.ts";
 import {
+  type CheckedZones,
   checkBackup,
   checkCertificate,
   checkClusters,
@@ -19,8 +20,8 @@ import {
   checkStorage,
   type ServiceCheck,
   STORAGE_DETAILS,
+  ZoneChecks,
 } from "./checks.ts";
-import { type CheckedZones, ZoneChecks } from "./zone-checks.ts";
 
 const TONE_NAMES = { good: "OK", pending: "Checking", warning: "Warning", bad: "Problem", neutral: "Note" };
 

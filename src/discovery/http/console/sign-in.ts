@@ -1,17 +1,22 @@
 /** The routes that start and end a session, and the middleware that requires a session for all later routes. */
-import { parseKeyField } from "#discovery/access/key-file.ts";
+
+import { createHmac, timingSafeEqual } from "node:crypto";
+import { generateCookie, generateSignedCookie } from "hono/cookie";
+import { html } from "hono/html";
+import { parse } from "hono/utils/cookie";
+import { hashKey, type KeyFile, parseKeyField } from "#discovery/access/key-file.ts";
 import type { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
 import { RetryLaterError } from "#discovery/rules/rejection.ts";
 import { hasCode } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
+import { copyable } from "#wire/web/copyable.ts";
 import { seeOther } from "#wire/web/forms.ts";
-import type { App, HttpContext, HttpHandler, HttpMiddleware } from "../context.ts";
+import type { PageContent } from "#wire/web/page.ts";
+import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
+import type { App, HttpContext, HttpHandler, HttpMiddleware, HttpServices } from "../context.ts";
 import { getFormParameters, getQueryParameters } from "../parameters.ts";
-import type { HttpServices } from "../services.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
-import { endSession, readSession, type SessionKeys, startSession, verifySession } from "./session.ts";
-import { renderConsoleSignInPage, renderDisabledPage, renderSignInLinkPage } from "./sign-in-page.ts";
 
 /** The pages to which a sign-in may return. */
 const RETURN_PATH = /^admin\/(?:list|networks|token)(?:\?[!-~]{0,2000})?$/;
@@ -116,4 +121,115 @@ function serveRetryLater(c: HttpContext, returnPath: string, error: RetryLaterEr
     status: 429,
     headers,
   });
+}
+
+// ---- sessions
+// A session is a cookie that holds its expiry time and the name of an admin key, and is signed with that key. Every
+// front end can therefore check it, and removing the key from the file ends the session.
+
+const NAME = "quorate-console";
+const LIFETIME_SECONDS = 12 * 3600;
+/**
+ * A session cookie is never longer than this. Longer cookies are skipped before parsing, because hono catches an
+ * exception for each invalid escape, which is slow.
+ */
+const COOKIE_LENGTH_MAX = 400;
+
+/** The keys that may sign a session. */
+type SessionKeys = Pick<KeyFile, "listKeyDigests">;
+
+/** A session that has not expired. Its signature has not been checked yet. */
+interface ConsoleSession {
+  readonly keyName: string;
+  /** The signed part, a dot and the signature. */
+  readonly cookie: string;
+}
+
+export function readSession(c: HttpContext): ConsoleSession | undefined {
+  const given = (c.req.header("cookie") ?? "").split(";");
+  const cookies = given.filter((it) => it.length <= COOKIE_LENGTH_MAX && it.includes(NAME)).join(";");
+  const name = cookies.includes(`__Host-${NAME}=`) ? `__Host-${NAME}` : NAME;
+  const [cookie = "", end, keyName = ""] = /^(\d+):(.+)\.[^.]+$/.exec(parse(cookies, name)[name] ?? "") ?? [];
+  return Number(end) > Date.now() ? { keyName, cookie } : undefined;
+}
+
+/**
+ * Checks a session's signature. hono's `parseSigned` does the same, but it is asynchronous, which `Access.checkSession`
+ * does not allow.
+ */
+export function verifySession({ keyName, cookie }: ConsoleSession, keys: SessionKeys): boolean {
+  const value = cookie.slice(0, cookie.lastIndexOf("."));
+  return keys.listKeyDigests(keyName).some((digest) => {
+    const signature = createHmac("sha256", deriveSigningSecret(digest)).update(value).digest("base64");
+    return timingSafeEqual(hashKey(cookie), hashKey(`${value}.${signature}`));
+  });
+}
+
+/** Returns the Set-Cookie value that starts a session. @param origin The Origin header of the form. */
+export function startSession(origin: string | undefined, name: string, key: string): Promise<string> {
+  const value = `${Date.now() + LIFETIME_SECONDS * 1000}:${name}`;
+  return generateSignedCookie(
+    NAME,
+    value,
+    deriveSigningSecret(hashKey(key)),
+    buildCookieAttributes(origin, LIFETIME_SECONDS),
+  );
+}
+
+/** Returns the Set-Cookie value that deletes the cookie. A copy of the cookie stays valid until it expires. */
+export function endSession(origin: string | undefined): string {
+  return generateCookie(NAME, "", buildCookieAttributes(origin, 0));
+}
+
+function deriveSigningSecret(digest: Buffer): string {
+  return `${NAME} ${digest.toString("base64")}`;
+}
+
+/**
+ * Returns the cookie's attributes. The form's Origin header shows whether the browser uses https, even behind a proxy.
+ * The prefix `__Host-` sets Secure. It also stops hosts in the DNS zone, whose addresses anybody can choose, from
+ * replacing the cookie.
+ */
+function buildCookieAttributes(
+  origin: string | undefined,
+  maxAge: number,
+): NonNullable<Parameters<typeof generateCookie>[2]> {
+  const isSecure = origin?.startsWith("http:") !== true;
+  // With an empty path, the browser sends the cookie to `/admin` only. Cookies ignore ports, so this matters on localhost.
+  return { httpOnly: true, sameSite: "Strict", maxAge, ...(isSecure ? { prefix: "host" } : { path: "" }) };
+}
+
+// ---- the pages for a visitor without a session
+
+/**
+ * Renders the form that asks for an admin key.
+ * @param returnPath The path and query to open after signing in.
+ * @param errorMessage Why the last attempt failed.
+ */
+function renderConsoleSignInPage(root: string, returnPath: string, errorMessage?: string): PageContent {
+  const title = "Admin console";
+  return {
+    title,
+    main: html`<div class="card narrow"><h1>${title}</h1>
+${errorMessage === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", formatMessageHtml(errorMessage))}
+<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>A line of the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+  };
+}
+
+function renderSignInLinkPage(): PageContent {
+  const title = "Admin console";
+  return {
+    title,
+    main: html`<div class="card narrow"><h1>${title}</h1><p>To sign in, open the link in the terminal that runs the service.</p><p class="hint">Each link works once. The service then prints the next one, so use the last link that you see.</p></div>`,
+  };
+}
+
+export function renderDisabledPage(root: string): PageContent {
+  const title = "The console needs an admin key";
+  return {
+    title,
+    main: html`${verdict("neutral", title, "This service has none, so nobody can sign in.")}
+<section><h2>1. Create a key file on the server</h2>${copyable('(umask 077; echo "ops $(head -c 24 /dev/urandom | base64)" > admin.keys)', "Copy the command that creates a key file")}</section>
+<section><h2>2. Restart the service with the file</h2><p>Add <code>--admin-key admin.keys</code> to its flags, and reload this page. For the packaged service, follow <a href="${root}docs/discovery/access#create-keys">Create keys</a>.</p></section>`,
+  };
 }

@@ -6,13 +6,9 @@ import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
-import { type CopyOptions, copyRegistry } from "./copy-registry.ts";
-import { EtcdLocation } from "./etcd-location.ts";
-import { openEtcdSource } from "./etcd-source.ts";
-import { EtcdTarget } from "./etcd-target.ts";
-import type { Inventory } from "./inventory.ts";
-import { openSqliteSource } from "./sqlite-source.ts";
-import { SqliteTarget } from "./sqlite-target.ts";
+import { type CopyOptions, copyRegistry, type Inventory } from "./copy-registry.ts";
+import { EtcdLocation, EtcdTarget, openEtcdSource } from "./etcd-copy.ts";
+import { openSqliteSource, SqliteTarget } from "./sqlite-copy.ts";
 
 export type RegistryAddress =
   | EtcdStoreOptions

@@ -1,9 +1,12 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
+import { hash } from "node:crypto";
 import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
+import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { isJsonObject } from "#lib/json-object.ts";
+import { plural } from "#lib/plural.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
-import { Inventory } from "./inventory.ts";
 
 export interface CopiedToken {
   readonly state: TokenCluster | Tombstone;
@@ -99,4 +102,36 @@ async function checkSourceIsIdle(source: CopySource): Promise<void> {
     throw new RefusedError("source_in_use", `the source ${source.location} is still in use`, {
       advice: "stop every `quorate serve` that uses it, or add --live to copy it without its later changes",
     });
+}
+
+/** Counts and hashes tokens in constant memory. The order of tokens and fields does not matter. */
+export class Inventory {
+  /** Clusters and tombstones. */
+  count = 0;
+  clusters = 0;
+  members = 0;
+  #digest = 0n;
+
+  add(state: TokenCluster | Tombstone): void {
+    // Ignore `createdIndex`, because a copy to SQLite may raise it.
+    this.#digest += BigInt(`0x${hash("sha256", JSON.stringify({ ...state, createdIndex: 0 }, sortFields))}`);
+    this.count++;
+    if (!isCluster(state)) return;
+    this.clusters++;
+    this.members += state.members.length;
+  }
+
+  equals(other: Inventory): boolean {
+    return this.#digest === other.#digest;
+  }
+
+  get summary(): string {
+    const { clusters, members, count } = this;
+    return `${plural(clusters, "token")}, ${plural(members, "member")}, ${plural(count - clusters, "tombstone")}`;
+  }
+}
+
+function sortFields(_name: string, value: unknown): unknown {
+  if (!isJsonObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -42,13 +42,12 @@ import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
 import { getCursorAfterKey, openEvictable, readPage, toStatePage } from "./scan.ts";
 import { StoreLink } from "./store-link.ts";
-import { storeRegistration } from "./store-registration.ts";
 import { Sweep } from "./sweep.ts";
 import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
 import { EtcdTokenReader, isUnreadable, type TokenVersion } from "./token-reader.ts";
 import { BASE_INDEX, getRecordCluster } from "./token-record.ts";
 import { TokenSwapper } from "./token-swapper.ts";
-import { TokenWriter } from "./token-writer.ts";
+import { storeRegistration, TokenWriter } from "./token-writer.ts";
 
 const PROBE_INTERVAL_MS = 1000;
 /** How long the caches are used after they were last known to be current. They are then dropped. */

@@ -1,9 +1,8 @@
 /** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { HealthTally, predictHealth } from "../health-tally.ts";
 import type { StoreStats } from "../store.ts";
-import { type History, NetworkSums, type Space, type Usage } from "../usage.ts";
+import { HealthTally, type History, NetworkSums, predictHealth, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";

@@ -1,13 +1,19 @@
-/** Reads all tokens of a registry a page at a time. */
-
+/** Reads all tokens of a registry a page at a time, and drops the tombstones among them. */
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
-import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type {
+  KeyspacePair,
+  RangeQuery,
+  RangeResult,
+  TxnCondition,
+  TxnOperation,
+} from "#wire/etcd/keyspace.ts";
 import type { ReadEvictable, StatePage } from "../registry.ts";
-import { forgetTombstones, type StoredTombstone } from "./forget-tombstones.ts";
 import type { Layout } from "./layout.ts";
+import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import type { EtcdTokenReader } from "./token-reader.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";
@@ -137,4 +143,45 @@ function readSome(
  */
 export function getCursorAfterKey({ tokens }: Layout, key: string): string {
   return `/${key.slice(tokens.key.length)}\0`;
+}
+
+// ---- dropping tombstones
+
+/** etcd allows 128 operations in a transaction, and the nested ones count too. */
+const BATCH_TOKENS = 100;
+
+interface StoredTombstone {
+  readonly token: Token;
+  readonly record: TokenRecord | undefined;
+  readonly modRevision: number;
+}
+
+/** Drops tombstones, and returns those that were dropped. A token that has changed since it was read is kept. */
+export async function forgetTombstones<T extends StoredTombstone>(
+  link: StoreLink,
+  tombstones: readonly T[],
+  guards: readonly TxnCondition[] = [],
+): Promise<T[]> {
+  const indexes = tombstones.flatMap(({ token, record }) =>
+    isMintedToken(token) ? [] : (record?.index ?? []),
+  );
+  if (indexes.length > 0)
+    await link.modify(link.layout.meta, (pair) => {
+      const meta = parseMeta(pair);
+      return { ...meta, indexFloor: Math.max(meta.indexFloor, ...indexes) };
+    });
+  const dropped: T[] = [];
+  for (let start = 0; start < tombstones.length; start += BATCH_TOKENS) {
+    const batch = tombstones.slice(start, start + BATCH_TOKENS);
+    const success = batch.map(
+      ({ token, record, modRevision }): TxnOperation => ({
+        type: "txn",
+        compare: [{ key: link.layout.tokenKey(token, record), modRevision }],
+        success: link.layout.buildOperations(token, record, undefined),
+      }),
+    );
+    const { nested } = await link.write({ compare: guards, success });
+    dropped.push(...batch.filter((_, at) => nested[at]?.succeeded === true));
+  }
+  return dropped;
 }

@@ -1,7 +1,10 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
+
+import { exponentialBuckets, Registry as MetricRegistry } from "@prometheus-io/client";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, getErrorMessage, hasCode } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { Metrics } from "#lib/metrics.ts";
 import { EtcdError, listFailures, OtherClusterError } from "#wire/etcd/etcd-error.ts";
 import type {
   HeldLock,
@@ -14,7 +17,6 @@ import type {
 } from "#wire/etcd/keyspace.ts";
 import { StoreError, UNREACHABLE } from "../store.ts";
 import type { Layout } from "./layout.ts";
-import { EtcdStoreMetrics } from "./store-metrics.ts";
 import type { Timers } from "./timers.ts";
 
 /** Long enough for an election. The client switches away from an unresponsive member much sooner. */
@@ -196,4 +198,33 @@ export function isUncertain(error: unknown): boolean {
 
 function buildReadTxn(queries: readonly RangeQuery[]): Txn {
   return { compare: [], success: queries.map((query) => ({ type: "range", ...query })) };
+}
+
+/** The Prometheus metrics of a front end's use of its etcd cluster. */
+class EtcdStoreMetrics {
+  readonly registry = new MetricRegistry();
+  readonly #metrics = new Metrics(this.registry);
+  readonly up = this.#metrics.gauge("quorate_store_up", "Whether the registry's etcd cluster is reachable");
+  readonly latency = this.#metrics.histogram(
+    "quorate_store_request_duration_seconds",
+    "Duration of requests to the registry's etcd cluster",
+    ["kind"],
+    exponentialBuckets(0.0005, 2, 14),
+  );
+  readonly failures = this.#metrics.counter(
+    "quorate_store_failures_total",
+    "Failed requests to the registry's etcd cluster",
+  );
+  readonly retries = this.#metrics.counter(
+    "quorate_store_retries_total",
+    "Changes that were tried again after a failure",
+  );
+  readonly conflicts = this.#metrics.counter(
+    "quorate_store_conflicts_total",
+    "Changes that were decided again because another front end wrote first",
+  );
+  readonly resyncs = this.#metrics.counter(
+    "quorate_store_resyncs_total",
+    "Times that the caches were dropped because changes were missed",
+  );
 }

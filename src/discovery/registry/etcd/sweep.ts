@@ -3,9 +3,9 @@
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import type { HeldLock, KeyspacePair } from "#wire/etcd/keyspace.ts";
 import type { ExpiredTokens } from "../registry.ts";
-import { forgetTombstones } from "./forget-tombstones.ts";
 import type { Schedule } from "./layout.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
+import { forgetTombstones } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
 import { type EtcdTokenReader, isUnreadable, type TokenVersion } from "./token-reader.ts";
 import { getRecordCluster } from "./token-record.ts";

@@ -1,4 +1,5 @@
 /** Backs up the registry to a single file. A running service takes part through backup-socket.ts. */
+
 import { constants, existsSync, statSync } from "node:fs";
 import { copyFile, rm } from "node:fs/promises";
 import type { Socket } from "node:net";
@@ -9,10 +10,9 @@ import { checkLinks } from "#lib/files/foreign-files.ts";
 import { connectToSocketFile, isSocketPathTooLong } from "#lib/files/socket-file.ts";
 import { getBackupSocketPath } from "./backup-socket.ts";
 import { checkRegistryFormat } from "./migrations.ts";
-import { PartialFile } from "./partial-file.ts";
 import { packServiceFiles, type ServiceFile } from "./service-files.ts";
 import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
-import { checkIntegrity } from "./sqlite-file.ts";
+import { checkIntegrity, PartialFile } from "./sqlite-file.ts";
 
 /**
  * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore

@@ -1,4 +1,5 @@
 /** Creates, locks, configures and checks the registry's SQLite file. */
+
 import {
   chmodSync,
   closeSync,
@@ -7,17 +8,22 @@ import {
   fsyncSync,
   ftruncateSync,
   openSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  type Stats,
   statSync,
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import { EnvironmentError } from "#lib/errors.ts";
+import { checkLinks } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import type { Logger } from "#lib/log/logger.ts";
+import { StoreError } from "../store.ts";
 import { checkRegistryFormat, migrate } from "./migrations.ts";
-import { getPartialPath } from "./partial-file.ts";
 
 /** How long to wait for a previous process to release the lock. */
 const LOCK_WAIT_MS = 3000;
@@ -154,4 +160,92 @@ export function checkIntegrity(db: Database.Database, path: string, bytesMax = C
   const kept = highest?.kept ?? 0;
   const seen = highest?.seen ?? 0;
   if (kept < 1 || seen > kept) throwDamaged(`its last index is ${kept}, but it contains event ${seen}`);
+}
+
+/**
+ * Detects a registry that was deleted or replaced while it is open. SQLite would keep writing to the unlinked files.
+ */
+export class FileGuard {
+  readonly #path: string;
+  readonly #logPath: string;
+  readonly #inodes: string;
+  #stamp: string;
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#logPath = `${realpathSync(path)}-wal`;
+    const stats = stat(path);
+    this.#inodes = this.#getInodes(stats);
+    this.#stamp = computeStamp(stats);
+  }
+
+  /**
+   * Runs work that may write to the registry. Every write must go through this method.
+   * @throws StoreError if the files have changed since the last write.
+   */
+  write<T>(work: () => T): T {
+    const stats = stat(this.#path);
+    if (this.#getInodes(stats) !== this.#inodes || computeStamp(stats) !== this.#stamp) {
+      throw new StoreError(
+        "registry_replaced",
+        this.#path,
+        "its files were deleted or replaced while the service was running",
+        { advice: "move them back, or stop the service and restore a backup" },
+      );
+    }
+    try {
+      return work();
+    } finally {
+      this.#stamp = computeStamp(stat(this.#path));
+    }
+  }
+
+  #getInodes(registry: Stats | undefined): string {
+    return `${registry?.ino} ${stat(this.#logPath)?.ino}`;
+  }
+}
+
+const stat = (path: string): Stats | undefined => statSync(path, { throwIfNoEntry: false });
+
+/**
+ * Combines the size and modification time, because `cp` keeps the inode of its target. Whole seconds are compared,
+ * because some backup tools round file times.
+ */
+function computeStamp(stats: Stats | undefined): string {
+  return stats === undefined ? "" : `${stats.size} ${Math.floor(stats.mtimeMs / 1000)}`;
+}
+
+/** The name that the file has until it is complete. */
+function getPartialPath(target: string): string {
+  return `${target}.part`;
+}
+
+/** An SQLite file that is written under a temporary name, so that an interruption leaves its target unchanged. */
+export class PartialFile {
+  readonly path: string;
+  readonly #target: string;
+
+  /** Fails early if the target is not writable, and restricts the file to its owner. */
+  constructor(target: string) {
+    this.path = getPartialPath(target);
+    this.#target = target;
+    checkLinks(dirname(target));
+    this.discard();
+    closeSync(openSync(this.path, "wx", 0o600));
+  }
+
+  /** Atomically replaces the target. The database must be closed. */
+  publish(): void {
+    syncPath(this.path);
+    renameSync(this.path, this.#target);
+    syncPath(dirname(this.#target));
+  }
+
+  /**
+   * Deletes the file and SQLite's side files. Otherwise the journal of a killed copy would be rolled back into the next
+   * copy.
+   */
+  discard(): void {
+    for (const end of ["", "-journal", "-wal", "-shm"]) rmSync(this.path + end, { force: true });
+  }
 }

@@ -1,6 +1,6 @@
 /** The prepared statements of the SQLite store. */
 import type Database from "better-sqlite3";
-import type { Token } from "#discovery/rules/cluster.ts";
+import type { Token, TokenMember } from "#discovery/rules/cluster.ts";
 import type { ClusterRow, MemberRow, RemovedRow } from "./sqlite-rows.ts";
 
 type Values = (string | number | null)[];
@@ -84,4 +84,52 @@ export function prepareStatements(db: Database.Database) {
       "SELECT * FROM clusters WHERE forget_at <= ? ORDER BY forget_at LIMIT ?",
     ),
   };
+}
+
+// ---- members
+
+/** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
+export function saveMembers(
+  sql: Statements,
+  cluster: number,
+  before: readonly TokenMember[],
+  after: readonly TokenMember[],
+): void {
+  if (before === after || before.length + after.length === 0) return;
+  const kept = new Set(after.map((member) => member.createdIndex));
+  const old = new Map(before.map((member) => [member.createdIndex, member]));
+  for (const member of before)
+    if (!kept.has(member.createdIndex)) sql.deleteMember.run(cluster, member.createdIndex);
+  for (const member of after) {
+    const previous = old.get(member.createdIndex);
+    if (previous === member) continue;
+    if (previous !== undefined) {
+      sql.updateMember.run(
+        member.id,
+        member.protocol,
+        member.discoveryUrl ?? null,
+        member.registeredAt,
+        member.from,
+        member.answered ? 1 : 0,
+        member.connection ?? null,
+        cluster,
+        member.createdIndex,
+      );
+      continue;
+    }
+    sql.insertMember.run(
+      member.createdIndex,
+      cluster,
+      member.id,
+      member.value,
+      member.name,
+      JSON.stringify(member.peerUrls),
+      member.registeredAt,
+      member.from,
+      member.discoveryUrl ?? null,
+      member.answered ? 1 : 0,
+      member.protocol,
+      member.connection ?? null,
+    );
+  }
 }

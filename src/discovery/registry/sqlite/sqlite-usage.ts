@@ -1,4 +1,5 @@
 /** The usage of a SQLite registry: the table `footprints`, its sums, and the free space on the disk. */
+
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
@@ -6,8 +7,14 @@ import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { type HealthCourse, HealthTally, predictHealth } from "../health-tally.ts";
-import { NetworkSums, type Space, type Usage } from "../usage.ts";
+import {
+  type HealthCourse,
+  HealthTally,
+  NetworkSums,
+  predictHealth,
+  type Space,
+  type Usage,
+} from "../usage.ts";
 
 const MEASURE_INTERVAL_MS = 1000;
 /** The count after an upgrade commits this many rows at a time, so that a start that is cut short keeps its progress. */

@@ -12,10 +12,8 @@ import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { RejectedChangeError, type StoreChange, type StoreStats } from "../store.ts";
-import { FileGuard } from "./file-guard.ts";
-import { saveMembers } from "./save-members.ts";
 import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
-import { openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
+import { FileGuard, openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";
 import { SqliteJournal } from "./sqlite-journal.ts";
 import {
   type ClusterRow,
@@ -27,7 +25,7 @@ import {
   toTombstone,
 } from "./sqlite-rows.ts";
 import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
-import { prepareStatements, type Statements } from "./sqlite-statements.ts";
+import { prepareStatements, type Statements, saveMembers } from "./sqlite-statements.ts";
 import { SqliteUsage } from "./sqlite-usage.ts";
 import { TokenIndex } from "./token-index.ts";
 

@@ -14,7 +14,6 @@ import {
 } from "#wire/signed/messages.ts";
 import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
-import { checkDomain } from "../check-domain.ts";
 import {
   isSealed,
   type SignedTokenCluster,
@@ -35,6 +34,7 @@ import {
   toDeletionTombstone,
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
+import { checkDomain } from "../domain-name.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
 import { rejectRequest } from "../rejection.ts";

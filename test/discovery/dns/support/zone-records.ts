@@ -1,6 +1,6 @@
 import type { Responder } from "#discovery/dns/responder.ts";
+import { ZoneContents } from "#discovery/dns/transfer.ts";
 import type { Zone } from "#discovery/dns/zone.ts";
-import { ZoneContents } from "#discovery/dns/zone-contents.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
 import type { FakeDiscovery } from "#test/discovery/support/fake-discovery.ts";
 import { collectAll } from "#test/discovery/support/make.ts";

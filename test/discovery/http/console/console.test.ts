@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AttentionScan } from "#discovery/http/console/attention-scan.ts";
-import { startSession } from "#discovery/http/console/session.ts";
+import { startSession } from "#discovery/http/console/sign-in.ts";
 import type { ClusterPage } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";

@@ -5,7 +5,7 @@ import { expect, test, vi } from "vitest";
 import { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { checkBackup, checkCertificate, checkStorage } from "#discovery/http/console/checks.ts";
-import type { HttpServices, ZoneReport } from "#discovery/http/services.ts";
+import type { HttpServices, ZoneReport } from "#discovery/http/context.ts";
 import { describeFrontEnd, FrontEnds } from "#discovery/registry/front-ends.ts";
 import type { StorageState } from "#discovery/service/storage-limit.ts";
 import { createLogger } from "#lib/log/logger.ts";

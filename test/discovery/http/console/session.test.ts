@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { KeyFile } from "#discovery/access/key-file.ts";
-import { endSession, readSession, startSession, verifySession } from "#discovery/http/console/session.ts";
+import { endSession, readSession, startSession, verifySession } from "#discovery/http/console/sign-in.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";

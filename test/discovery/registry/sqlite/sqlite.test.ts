@@ -1,6 +1,7 @@
 /**
  * The store contract on SQLite, and registry files that are full, read-only, damaged, foreign or from a newer version.
  */
+
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -18,8 +19,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
-import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";

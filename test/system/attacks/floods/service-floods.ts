@@ -1,7 +1,7 @@
 /** A flood of each route, gRPC method and DNS type of the service, and the tokens that make their requests expensive. */
 import { encode, streamEncode } from "dns-packet";
 import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
-import { startSession } from "#discovery/http/console/session.ts";
+import { startSession } from "#discovery/http/console/sign-in.ts";
 import { PAGE_TOKENS_MAX } from "#wire/discovery/admin-api.ts";
 import { Health } from "#wire/proto/gen/health.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";

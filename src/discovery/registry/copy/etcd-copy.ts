@@ -1,19 +1,127 @@
-/**
- * Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends reject it.
- * Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
- */
+/** A registry in etcd as the source or the target of a copy. */
 
 import { randomUUID } from "node:crypto";
 import { HOURS_MAX } from "#discovery/rules/activity.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { plural } from "#lib/plural.ts";
-import { prefixSpan, type TxnCondition, type TxnOperation } from "#wire/etcd/keyspace.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import {
+  type Keyspace,
+  prefixSpan,
+  type RangeQuery,
+  type RangeResult,
+  type Txn,
+  type TxnCondition,
+  type TxnOperation,
+  type TxnResult,
+} from "#wire/etcd/keyspace.ts";
+import { Layout } from "../etcd/layout.ts";
 import { parseMeta, type RegistryMeta } from "../etcd/meta.ts";
+import { scanTokens } from "../etcd/scan.ts";
 import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
-import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
-import type { EtcdLocation } from "./etcd-location.ts";
+import { StoreError } from "../store.ts";
+import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
+
+const CALL_TIMEOUT_MS = 30_000;
+const ATTEMPTS_MAX = 5;
+
+/**
+ * Gives a copy access to a registry in etcd. Its calls have a longer timeout than a front end's, and their errors name
+ * the registry.
+ */
+export class EtcdLocation {
+  readonly layout: Layout;
+  readonly location: string;
+  readonly #keyspace: Keyspace;
+
+  constructor(keyspace: Keyspace, prefix: string, location: string) {
+    this.#keyspace = keyspace;
+    this.layout = new Layout(prefix);
+    this.location = location;
+  }
+
+  range(query: RangeQuery): Promise<RangeResult> {
+    return this.#call(() => this.#keyspace.range(query, CALL_TIMEOUT_MS));
+  }
+
+  /** The transaction must be safe to repeat, because it is sent again after an unknown outcome. */
+  txn(txn: Txn): Promise<TxnResult> {
+    return this.#call(() => this.#keyspace.txn(txn, CALL_TIMEOUT_MS));
+  }
+
+  /**
+   * Yields all tokens.
+   * @param revision The revision to read at, or 0 for the current revision.
+   */
+  async *readTokens(revision: number): AsyncGenerator<CopiedToken> {
+    for await (const { token, record } of scanTokens((query) => this.range(query), this.layout, revision)) {
+      if (record === undefined) {
+        throw new StoreError(
+          "registry_corrupt",
+          this.location,
+          `the token with the hash ${hashToken(token)} is unreadable`,
+          { advice: "upgrade quorate, or delete the token's key" },
+        );
+      }
+      yield record;
+    }
+  }
+
+  async #call<T>(call: () => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await call();
+      } catch (cause) {
+        if (!(cause instanceof EtcdError)) throw cause;
+        if (cause.outcome === "unknown" && attempt < ATTEMPTS_MAX) continue;
+        throw new StoreError("copy_failed", this.location, cause.message, {
+          advice: `${getAdvice(cause)}, and repeat the command`,
+          cause,
+        });
+      }
+    }
+  }
+}
+
+function getAdvice(error: EtcdError): string {
+  if (error.is("compacted")) return "raise etcd's --auto-compaction-retention";
+  if (error.is("noSpace")) return "raise etcd's --quota-backend-bytes, disarm the alarm";
+  return "check the etcd cluster";
+}
+
+// ---- the source
+// Reads a registry in etcd at one revision.
+
+/** @throws RefusedError registry_missing, or StoreError. */
+export async function openEtcdSource(etcd: EtcdLocation): Promise<CopySource> {
+  const { layout, location } = etcd;
+  const {
+    pairs: [updated],
+    revision,
+  } = await etcd.range({ key: layout.updated });
+  const { indexFloor, serialBase } = parseMeta((await etcd.range({ key: layout.meta, revision })).pairs[0]);
+  // A mistyped prefix must not produce empty backups.
+  if (updated === undefined && (await etcd.range({ key: layout.wallClock })).count === 0)
+    throw new RefusedError("registry_missing", `there is no registry ${location}`, {
+      advice: "check the prefix",
+    });
+  return {
+    location,
+    count: (await etcd.range({ ...layout.tokens, countOnly: true, revision })).count,
+    serial: serialBase + (updated?.modRevision ?? 0),
+    indexFloor,
+    tokens: () => etcd.readTokens(revision),
+    isChanging: async () =>
+      (await etcd.range({ key: layout.updated })).pairs[0]?.modRevision !== updated?.modRevision,
+  };
+}
+
+// ---- the target
+// Writes a registry to an empty prefix. Until the copy is published, `meta` marks it as unfinished and front ends
+// reject it. Each write depends on that mark, so neither a delayed write nor a superseded copy can change the result.
 
 // A batch stays within etcd's defaults for --max-txn-ops and --max-request-bytes.
 const BATCH_OPERATIONS_MAX = 128;

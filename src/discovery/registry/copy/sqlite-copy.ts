@@ -1,16 +1,43 @@
-/** Writes a new SQLite registry. */
-import { existsSync } from "node:fs";
-import { dirname } from "node:path";
+/** An SQLite registry as the source or the target of a copy. */
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
 import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import { PartialFile } from "../sqlite/partial-file.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
-import { finishBackup } from "../sqlite/sqlite-backup.ts";
+import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
+import { PartialFile } from "../sqlite/sqlite-file.ts";
 import type { StoreChange } from "../store.ts";
-import type { CopiedToken, CopyTarget, RegistryPosition } from "./copy-registry.ts";
+import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
+
+/** Reads an SQLite registry through a temporary backup, so that the original keeps its format and allows a rollback. */
+export async function openSqliteSource(file: string): Promise<CopySource> {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-copy-"));
+  try {
+    const snapshot = join(folder, "snapshot.db");
+    await backUpSqlite(file, snapshot, 0);
+    const wasServed = await isRegistryInUse(file);
+    const store = await openSqliteStore(snapshot);
+    const index = store.lastIndex;
+    return {
+      location: file,
+      count: store.countRows(),
+      serial: index,
+      indexFloor: index,
+      *tokens() {
+        for (const state of store.readStates()) yield { state, index };
+      },
+      isChanging: async () => wasServed || (await isRegistryInUse(file)),
+      close: () => store.close(),
+    };
+  } finally {
+    // Delete the snapshot now. The open file stays readable, and no tokens are left behind if the copy is killed.
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
 
 /** A transaction ends once it has this many tokens and members. */
 const BATCH_ROWS_MAX = 10_000;
@@ -18,6 +45,7 @@ const BATCH_ROWS_MAX = 10_000;
 /** A backup may overwrite an existing file, but a registry may not. */
 type Purpose = "backup" | "registry";
 
+/** Writes a new SQLite registry. */
 export class SqliteTarget implements CopyTarget {
   readonly location: string;
   readonly #purpose: Purpose;
