@@ -3,13 +3,13 @@
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
-import { checkMemberName } from "#client/registration/check-member-name.ts";
+import { checkMemberName } from "#client/registration/rules.ts";
 import type { TlsFlags } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";

@@ -48,15 +48,16 @@ import {
   TOKEN_STATUS,
 } from "./http/response-schemas.ts";
 import {
+  createNoStatusError,
+  requestStatus,
   type ServiceQuery,
   type ServiceRequest,
   send,
   type TokenService,
   toServiceError,
+  withRateLimitRetry,
 } from "./http/token-service.ts";
-import { createNoStatusError, requestStatus } from "./http/token-status.ts";
 import { extractToken, parseTokenUrl } from "./http/token-url.ts";
-import { withRateLimitRetry } from "./http/with-rate-limit-retry.ts";
 import { formatMemberValue, readMemberValue } from "./registration/initial-cluster.ts";
 import { assertOpenToken, formatJoinUrl, isJoinUrl, readJoinUrl, toPageUrl } from "./signed/join-url.ts";
 import {

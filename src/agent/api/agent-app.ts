@@ -6,7 +6,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { type Context, Hono, type MiddlewareHandler } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import * as v from "valibot";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";

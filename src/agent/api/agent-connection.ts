@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { isAbsolute } from "node:path";
 import type { TLSSocket } from "node:tls";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { shortenSocketPath } from "#lib/files/socket-file.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";

@@ -5,7 +5,7 @@ import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { type AllowedNames, createNameCheck } from "#wire/pki/allowed-names.ts";
+import { type AllowedNames, createNameCheck } from "#wire/pki/certificate-names.ts";
 import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";

@@ -5,7 +5,7 @@ import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { type ConnectionOptions, MemberConnection, WrongMemberError } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -7,8 +7,8 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { isSecure } from "../rules/contact.ts";
 

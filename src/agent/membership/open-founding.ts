@@ -1,5 +1,5 @@
 /** Connects `Founding` to a machine. */
-import { checkMemberName } from "#client/registration/check-member-name.ts";
+import { checkMemberName } from "#client/registration/rules.ts";
 import { isSameFounder } from "#wire/signed/supersedes.ts";
 import { raceWithAbort } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";

@@ -1,13 +1,17 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkMemberName } from "#client/registration/check-member-name.ts";
 import {
   buildInitialCluster,
   formatMemberValue,
   type InitialCluster,
 } from "#client/registration/initial-cluster.ts";
-import { ADOPT_ADVICE, ClusterFullError, type Registrant } from "#client/registration/rules.ts";
+import {
+  ADOPT_ADVICE,
+  ClusterFullError,
+  checkMemberName,
+  type Registrant,
+} from "#client/registration/rules.ts";
 import { bootstrapWithToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { TokenClient } from "#client/token-client.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";

@@ -9,8 +9,7 @@ import {
   type ReportContent,
   type ReportFacts,
 } from "#client/signed/next-report.ts";
-import { readIfKnown } from "#client/signed/read-if-known.ts";
-import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
+import { readIfKnown, repeatIfStale } from "#client/signed/signed-token.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { abbreviateToken, type Report, type SignedTokenSettings } from "#wire/signed/messages.ts";

@@ -5,8 +5,7 @@ import {
   type ReportContent,
   type ReportFacts,
 } from "#client/signed/next-report.ts";
-import { readIfKnown } from "#client/signed/read-if-known.ts";
-import { repeatIfStale } from "#client/signed/repeat-if-stale.ts";
+import { readIfKnown, repeatIfStale } from "#client/signed/signed-token.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import type { SignedTokenSettings } from "#wire/signed/messages.ts";

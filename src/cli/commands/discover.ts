@@ -6,9 +6,8 @@
 
 import { constants } from "node:os";
 import { parseTokenUrl } from "#client/http/token-url.ts";
-import { checkMemberName } from "#client/registration/check-member-name.ts";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { RegistrationProgress } from "#client/registration/rules.ts";
+import { checkMemberName, type RegistrationProgress } from "#client/registration/rules.ts";
 import { assertOpenToken } from "#client/signed/join-url.ts";
 import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";

@@ -9,7 +9,7 @@ import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError, UsageErr
 import { readForeignFile } from "#lib/files/foreign-files.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
-import { parseAlternativeNames } from "#wire/pki/host-name.ts";
+import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 
 /** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */
 const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: "/var/lib/quorate/discovery" };

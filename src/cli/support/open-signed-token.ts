@@ -1,6 +1,5 @@
 /** Turns a command's join URL into a signed token. */
-import { createTokenService, type TokenService } from "#client/http/token-service.ts";
-import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";
+import { createTokenService, type TokenService, withRateLimitRetry } from "#client/http/token-service.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";

@@ -1,6 +1,9 @@
 /** Sends the client's HTTP requests, and turns the service's rejections into errors. */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
 import type { Environment } from "#wire/client/choose-proxy.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
@@ -100,4 +103,53 @@ export function toServiceError(
 function describeResponse({ status, headers, body }: HttpResponse): string {
   const later = headers["retry-after"] === undefined ? "" : ` (Retry-After: ${headers["retry-after"]})`;
   return `the service rejected the request with status ${status}${excerpt(body, EXCERPT_LENGTH_MAX)}${later}`;
+}
+
+// ---- `?status`, which only quorate serves
+
+/**
+ * Requests a token's status.
+ * @throws RefusedError token_unknown, refused_by_service, or no_status for another kind of service.
+ * @throws EnvironmentError if a retry may help.
+ */
+export async function requestStatus(service: TokenService): Promise<JsonObject> {
+  const response = await send(service, { method: "GET", query: "status" });
+  const json = parseJsonObject(response.body);
+  if (response.status === 200 && Array.isArray(json?.["members"])) return json;
+  const cause =
+    typeof json?.["cause"] === "string" ? json["cause"].replaceAll(/\p{C}/gu, "\uFFFD") : undefined;
+  if (isTemporary(response))
+    throw toServiceError(
+      response,
+      `${service.url.origin} is unavailable: ${cause ?? `HTTP ${response.status}`}`,
+    );
+  if (cause === undefined) throw createNoStatusError(service.url);
+  throw toServiceError(response, cause, response.status === 404 ? "token_unknown" : undefined);
+}
+
+export function createNoStatusError(url: URL): RefusedError {
+  return new RefusedError("no_status", `${url.origin} does not show the status of tokens`, {
+    advice: "use a token from a current `quorate serve`",
+  });
+}
+
+/** The longest total pause for one request. After that, the caller gets the 429 response. */
+const TOTAL_PAUSE_MS_MAX = 5000;
+
+/**
+ * Lets a one-off command wait out a rate limit. Agents and nodes have their own retry loops.
+ * Repeats a request that gets status 429 with a short Retry-After. The service has not acted on such a request.
+ */
+export function withRateLimitRetry(service: TokenService): TokenService {
+  const request: TokenService["http"]["request"] = async (...args) => {
+    for (let leftMs = TOTAL_PAUSE_MS_MAX; ; ) {
+      const response = await service.http.request(...args);
+      const pauseMs = Math.max(Number(response.headers["retry-after"]), 1) * 1000;
+      leftMs -= pauseMs;
+      if (response.status !== 429 || Number.isNaN(pauseMs) || leftMs < 0) return response;
+      // An abort ends the pause, and the next request throws its reason.
+      await sleep(pauseMs, undefined, { signal: service.signal }).catch(() => undefined);
+    }
+  };
+  return { ...service, http: { request } };
 }

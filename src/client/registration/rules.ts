@@ -1,5 +1,5 @@
 /** The checks and errors that the v2 and v3 discovery clients share. Pure. */
-import { RefusedError } from "#lib/errors.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { createDuplicateNameError, createDuplicateUrlError, readMemberValue } from "./initial-cluster.ts";
 
@@ -87,4 +87,23 @@ export function createDuplicateIdError(id: string, cause: string): RefusedError 
         ADOPT_ADVICE,
     },
   );
+}
+
+const PROBLEMS = [
+  [/,/, "a comma, which separates the members in etcd's member list"],
+  [/=/, `"=", which separates a name from its URL in etcd's member list`],
+  [/\p{C}/u, "a control or invisible character"],
+] as const;
+
+/**
+ * Checks `--name` before it becomes part of a member list, `NAME=URL,NAME=URL`, which has no escapes.
+ * Throws UsageError if the name is empty or would break the list. Spaces are allowed, as in etcd.
+ */
+export function checkMemberName(name: string): void {
+  if (name === "") throw new UsageError("--name is missing: give this member a unique name");
+  const [, problem] = PROBLEMS.find(([pattern]) => pattern.test(name)) ?? [];
+  if (problem !== undefined)
+    throw new UsageError(`--name ${JSON.stringify(name)} contains ${problem}`, {
+      advice: "choose a name such as infra1",
+    });
 }

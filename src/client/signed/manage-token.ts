@@ -3,9 +3,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import type { SignedTokenSettings } from "#wire/signed/messages.ts";
 import { buildNextReport, countReportedVoters, type ReportContent } from "./next-report.ts";
-import { readIfKnown } from "./read-if-known.ts";
-import { repeatIfStale } from "./repeat-if-stale.ts";
-import type { SignedToken } from "./signed-token.ts";
+import { readIfKnown, repeatIfStale, type SignedToken } from "./signed-token.ts";
 
 type ManagedToken = Pick<SignedToken, "read" | "post" | "checkClock">;
 

@@ -7,7 +7,6 @@ import { selectTokenDomains } from "#wire/signed/token-domain.ts";
 import type { TokenKey, Unsigned } from "#wire/signed/token-key.ts";
 import { excerpt } from "../http/excerpt.ts";
 import { isTemporary, type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
-import { ServiceClock } from "./service-clock.ts";
 import { type VerifiedState, verifyState } from "./verify-state.ts";
 
 const ERROR_CODES_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
@@ -171,5 +170,71 @@ export class SignedToken<Key extends Pick<TokenKey, "token" | "sign"> = TokenKey
     throw new RefusedError("not_a_service", answer, {
       advice: "a signed token needs a current `quorate serve` at this address, and follows no redirect",
     });
+  }
+}
+
+/** The Date header has whole seconds and takes time to arrive, so the service's clock may be this far ahead of it. */
+const UNCERTAINTY_MS = 2000;
+/**
+ * A larger step back means that the service's clock was corrected. Our stamps must then go back too, or the service
+ * would reject them.
+ */
+const STEP_BACK_MS_MAX = 30_000;
+
+/**
+ * Follows the service's clock, so that a machine can report and announce however wrong its own clock is.
+ * All times are in milliseconds since 1970.
+ */
+class ServiceClock {
+  /** The service's time minus the monotonic clock's. */
+  #offsetMs: number | undefined;
+  #lastStamp = 0;
+
+  /** Records the service's time from the Date header of a response that has just arrived. */
+  observe(date: number): void {
+    this.#offsetMs = date - performance.now();
+  }
+
+  /**
+   * Returns the timestamp for the next message. It is later than the last one, unless the service's clock was
+   * corrected.
+   * @param ownTime This machine's time. It is more precise, so it is used if it agrees with the service's clock, or if
+   * that clock is unknown.
+   */
+  stamp(ownTime: number): number {
+    const estimate = this.#offsetMs === undefined ? ownTime : Math.floor(this.#offsetMs + performance.now());
+    const time = Math.abs(ownTime - estimate) <= UNCERTAINTY_MS ? ownTime : estimate;
+    const isCorrection = this.#lastStamp - time > STEP_BACK_MS_MAX;
+    this.#lastStamp = isCorrection ? time : Math.max(time, this.#lastStamp + 1);
+    return this.#lastStamp;
+  }
+}
+
+/** Reads the token, or returns undefined if the service does not know it. @throws the other errors of `SignedToken`. */
+export async function readIfKnown(token: {
+  read(): Promise<VerifiedState>;
+}): Promise<VerifiedState | undefined> {
+  try {
+    return await token.read();
+  } catch (error) {
+    if (hasCode(error, "token_unknown")) return undefined;
+    throw error;
+  }
+}
+
+/** A reporter gives up after losing this many races. The winners have reported by then. */
+const ATTEMPTS_MAX = 5;
+
+/**
+ * Retries a change of a token that has lost a race, so that any number of reporters can run at once.
+ * Runs `attempt` again if the token has changed between its read and its post.
+ */
+export async function repeatIfStale<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!hasCode(error, "report_stale") || count === ATTEMPTS_MAX) throw error;
+    }
   }
 }

@@ -4,8 +4,7 @@ import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { TOKEN_STATUS } from "../http/response-schemas.ts";
-import { type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
-import { requestStatus } from "../http/token-status.ts";
+import { requestStatus, type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
 import type { TokenRequest } from "./registration.ts";
 import {
   type NodeResponse,

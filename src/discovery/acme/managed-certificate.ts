@@ -10,7 +10,7 @@ import type { Logger } from "#lib/log/logger.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { matchesHost } from "#wire/pki/host-name.ts";
+import { matchesHost } from "#wire/pki/certificate-names.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import { isSignedBy, parsePemCertificates, parsePemPrivateKey } from "#wire/pki/key-pair.ts";
 import { readPkiFile, unusableFileError } from "#wire/pki/reloading.ts";

@@ -1,4 +1,5 @@
 /** Collects the chunks of a body. Small chunks are merged, because each one costs about 200 bytes besides its content. */
+import type { IncomingMessage } from "node:http";
 
 /** Every `GROUP_CHUNKS` chunks are merged into one, unless together they are larger than `MERGED_BYTES_MAX`. */
 const GROUP_CHUNKS = 64;
@@ -39,4 +40,16 @@ export class BodyBuffer {
     this.#groupChunks = 0;
     this.#groupBytes = 0;
   }
+}
+
+/** Reads a whole body. @throws Error if it is cut off or longer than `bytesMax`. */
+export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of message as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error(`the response is longer than ${bytesMax} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks, bytes);
 }

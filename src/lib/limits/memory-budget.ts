@@ -11,7 +11,6 @@ import { createThrottledLog } from "../log/throttled-log.ts";
 import { type Client, identifyClient } from "./client.ts";
 import { FairPool } from "./fair-pool.ts";
 import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
-import { getTransferredBytes } from "./transferred-bytes.ts";
 
 /** The parts of a transport that have a fixed size. `tls` and `http2` come on top of `connection`. */
 export type TransportPart = "connection" | "tls" | "http2" | "call" | "bridgedRequest" | "pipelinedRequest";
@@ -444,4 +443,23 @@ export class BudgetAccount {
     this.budget.record(this, bytes - last.bytes, last.takesRoom);
     last.bytes = bytes;
   }
+}
+
+/**
+ * Node's public counters do not move until a write is complete, which takes minutes for a large response on a slow
+ * link. These fields are libuv's counters, and a test fails if Node removes them.
+ */
+interface SocketInternals {
+  /** The TCP socket under a TLS socket. */
+  readonly _parent?: SocketInternals | null;
+  readonly _handle?: { readonly bytesWritten: number; readonly writeQueueSize: number } | null;
+}
+
+/**
+ * The progress of a connection, measured where bytes enter and leave the process.
+ * Returns the bytes received plus the bytes that the operating system has accepted for sending.
+ */
+export function getTransferredBytes(socket: Socket & SocketInternals): number {
+  const handle = (socket._parent ?? socket)._handle;
+  return socket.bytesRead + (handle ? handle.bytesWritten - handle.writeQueueSize : 0);
 }

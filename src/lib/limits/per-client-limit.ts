@@ -1,6 +1,5 @@
 /** Limits each client's share of a resource, so that neither one address nor one network can exhaust it. Pure. */
 import { type Client, type ClientLevel, identifyClient, NETWORK_FACTOR } from "./client.ts";
-import { ClientTally } from "./client-tally.ts";
 
 /** One client's share. */
 export interface ClientSlots {
@@ -65,5 +64,32 @@ class Slots implements ClientSlots {
 
   release(): void {
     this.#taken.add(this.#client, -1);
+  }
+}
+
+/** Adds up an amount, such as connections or bytes, by address, by network and in total. */
+export class ClientTally {
+  total = 0;
+  /** Amounts of 0 are removed. */
+  readonly #amounts = { network: new Map<string, number>(), address: new Map<string, number>() };
+
+  get networks(): ReadonlyMap<string, number> {
+    return this.#amounts.network;
+  }
+
+  get(client: Client, level: ClientLevel): number {
+    return this.#amounts[level].get(client[level]) ?? 0;
+  }
+
+  add(client: Client, change: number): void {
+    this.#addAt("network", client, change);
+    this.#addAt("address", client, change);
+    this.total += change;
+  }
+
+  #addAt(level: ClientLevel, client: Client, change: number): void {
+    const amount = this.get(client, level) + change;
+    if (amount === 0) this.#amounts[level].delete(client[level]);
+    else this.#amounts[level].set(client[level], amount);
   }
 }

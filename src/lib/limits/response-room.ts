@@ -9,7 +9,7 @@
  * Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches" (1998).
  */
 import type { Client } from "./client.ts";
-import { ClientTally } from "./client-tally.ts";
+import { ClientTally } from "./per-client-limit.ts";
 
 /**
  * A response below this size is small. A connection that holds less than this may always build a small response. The

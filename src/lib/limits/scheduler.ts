@@ -9,8 +9,28 @@ import { type Client, identifyClient } from "./client.ts";
 import { FairUser } from "./fair-queue.ts";
 import { LightClientPriority } from "./light-client-priority.ts";
 import { Overhead } from "./overhead.ts";
-import { SteadyClock } from "./steady-clock.ts";
 import { type AddressState, TurnOrder } from "./turn-order.ts";
+
+/**
+ * A clock in milliseconds that never runs backwards, even if `performance.now()` does. That can happen when other code
+ * on the thread installs or removes a fake clock while the scheduler lives on.
+ */
+class SteadyClock {
+  #lastReading = 0;
+  #elapsedMs = 0;
+
+  now(): number {
+    const reading = performance.now();
+    this.#elapsedMs += Math.abs(reading - this.#lastReading);
+    this.#lastReading = reading;
+    return this.#elapsedMs;
+  }
+
+  /** Moves the clock forward to `time`. Does nothing if that time has already passed. */
+  advanceTo(time: number): void {
+    this.#elapsedMs = Math.max(this.now(), time);
+  }
+}
 
 /** The time for all lanes in one turn of the event loop. */
 const TURN_MS = 5;

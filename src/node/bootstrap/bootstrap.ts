@@ -4,9 +4,8 @@
  * `server/etcdmain/etcd.go`.
  */
 
-import { checkMemberName } from "#client/registration/check-member-name.ts";
 import { buildInitialCluster, type InitialCluster } from "#client/registration/initial-cluster.ts";
-import { ClusterFullError } from "#client/registration/rules.ts";
+import { ClusterFullError, checkMemberName } from "#client/registration/rules.ts";
 import {
   bootstrapWithToken,
   type RegistrationMark,

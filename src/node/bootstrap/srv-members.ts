@@ -17,7 +17,7 @@ import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { describeLookupFailure, getNameServerAdvice, resolveWithNameServers } from "#lib/resolver.ts";
-import { matchesHost } from "#wire/pki/host-name.ts";
+import { matchesHost } from "#wire/pki/certificate-names.ts";
 
 /** Looks up the members in SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function findSrvMembers(

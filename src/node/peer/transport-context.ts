@@ -1,7 +1,7 @@
 /** The identity, settings and checks that all parts of the transport share. */
 
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";

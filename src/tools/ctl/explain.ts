@@ -1,6 +1,6 @@
 /** Suggests a fix for a failed call. */
 
-import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
+import { parseGrpcTarget } from "#wire/client/dial-target.ts";
 import { DISCOVERY_ONLY } from "#wire/discovery/protocol.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { CtlSession } from "./session.ts";

@@ -2,7 +2,7 @@
 
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { getPrefixEnd } from "#wire/proto/prefix-end.ts";
+import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { rejectArguments } from "./exit.ts";
 
 export interface RequestedKeyRange {

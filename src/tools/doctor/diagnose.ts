@@ -4,7 +4,7 @@ import { isJoinUrl } from "#client/signed/join-url.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ServerProbe } from "#tools/server-probe.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
 import { addVerdict } from "./assess/verdict.ts";

@@ -6,7 +6,7 @@ import type { Environment } from "#lib/flags/parse.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { Cluster, KV, Maintenance, newMemberListRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";

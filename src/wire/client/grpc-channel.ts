@@ -15,9 +15,8 @@ import type { OpenCall } from "./check-cluster-id.ts";
 import { chooseProxyLikeGo } from "./choose-proxy.ts";
 import { describeNetworkFailure } from "./describe-network-failure.ts";
 import { dial } from "./dial.ts";
-import { type DialTarget, formatHostHeader } from "./dial-target.ts";
+import { type DialTarget, formatHostHeader, parseGrpcTarget } from "./dial-target.ts";
 import { GrpcClientStream } from "./grpc-client-stream.ts";
-import { parseGrpcTarget } from "./grpc-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
 
 export interface GrpcChannelOptions {

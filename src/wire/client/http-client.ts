@@ -5,7 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import type { IncomingMessage, OutgoingHttpHeaders } from "node:http";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 import {
   EnvironmentError,
   formatProblem,

@@ -2,9 +2,9 @@
  * Validates and parses a request's headers. Pure, so heads can be cached and shared between requests.
  * Source: RFC 9113 §8.2, §8.3; grpc-go `internal/transport/http2_server.go` operateHeaders, `http_util.go`.
  */
+
+import { decodeBase64 } from "#lib/bytes/base64.ts";
 import { Code } from "../proto/rpc-error.ts";
-import { decodeBinary } from "./binary-metadata.ts";
-import { parseTimeout } from "./timeout.ts";
 
 export interface RequestHead {
   readonly method: string;
@@ -200,4 +200,40 @@ function findRejection(
     return reject("405", text);
   }
   return undefined;
+}
+
+/**
+ * Decodes metadata whose name ends in `-bin`: base64 with optional padding. Source: gRPC `doc/PROTOCOL-HTTP2.md`.
+ * Returns the decoded bytes, or undefined if the text is not valid base64.
+ */
+export function decodeBinary(text: string): Uint8Array | undefined {
+  // Padding must be correct if it is present.
+  return decodeBase64(text.endsWith("=") ? text : text.padEnd(Math.ceil(text.length / 4) * 4, "="));
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+};
+/** The length includes the digits and the unit. */
+const LENGTH_MIN = 2;
+const LENGTH_MAX = 9;
+
+/**
+ * Parses `grpc-timeout`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `internal/transport/http_util.go` decodeTimeout.
+ * Returns the timeout in milliseconds, or grpc-go's error message if it is invalid.
+ */
+export function parseTimeout(text: string): number | string {
+  const quoted = JSON.stringify(text);
+  if (text.length < LENGTH_MIN) return `transport: timeout string is too short: ${quoted}`;
+  if (text.length > LENGTH_MAX) return `transport: timeout string is too long: ${quoted}`;
+  const unit = UNIT_MS[text.at(-1) ?? ""];
+  if (unit === undefined) return `transport: timeout unit is not recognized: ${quoted}`;
+  const digits = text.slice(0, -1);
+  if (!/^\d+$/.test(digits)) return `strconv.ParseUint: parsing ${JSON.stringify(digits)}: invalid syntax`;
+  return Number(digits) * unit;
 }

@@ -2,7 +2,6 @@
  * Serves HTTP/2 on sockets that a listener has accepted: gRPC itself, and other requests through the bridge. This file and
  * `connection.ts` set the transport's limits.
  */
-
 import type { Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
@@ -13,14 +12,11 @@ import type { RpcType } from "../proto/rpc-method.ts";
 import { Bridge, type Fallback } from "./bridge.ts";
 import { BridgedRequest } from "./bridged-request.ts";
 import { GrpcCall } from "./call.ts";
-import type { CallHost, ServedMethod } from "./call-host.ts";
-import { CallDeadlines } from "./deadlines.ts";
+import { CallDeadlines, type CallHost, type MethodMetrics, type ServedMethod } from "./call-host.ts";
 import { type ConnectionHost, Http2Connection, type IdleTimes } from "./http2/connection.ts";
 import { ConnectionError } from "./http2/http2.ts";
 import type { KeepaliveTimes } from "./http2/keepalive.ts";
-import type { Stream } from "./http2/stream.ts";
-import type { MethodMetrics } from "./metrics.ts";
-import { RejectedRequest } from "./rejected-request.ts";
+import { Stream } from "./http2/stream.ts";
 import { getHeaderValues, type RequestHead } from "./request-head.ts";
 import type { Methods, ServerCall } from "./service.ts";
 
@@ -190,4 +186,27 @@ function createCallHost({ methods, metrics, limits, forwardedFor, logger }: Grpc
     forwardedFor,
     logger,
   };
+}
+
+/** A request that gets a response without a body. The request body is ignored. */
+export class RejectedRequest extends Stream {
+  readonly #headers: readonly string[];
+
+  /** @param headers Alternating names and values, `:status` first. */
+  constructor(connection: Http2Connection, id: number, headers: readonly string[]) {
+    super(connection, id, undefined);
+    this.#headers = headers;
+  }
+
+  handleOpen(): void {
+    this.connection.sender.end(this, this.#headers);
+    this.connection.scheduleFlush();
+  }
+
+  handleData(): void {}
+  handleEnd(): void {}
+  settle(): void {}
+  handleAbort(): void {}
+  handleDrain(): void {}
+  handleClose(): void {}
 }

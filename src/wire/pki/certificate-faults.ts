@@ -5,7 +5,7 @@ import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { plural } from "#lib/plural.ts";
 import { EXPIRES_SOON_DAYS } from "../health/thresholds.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
-import { listCertificateNames, matchesHost } from "./host-name.ts";
+import { listCertificateNames, matchesHost } from "./certificate-names.ts";
 
 export interface CertificateFault {
   /** A stable identifier, such as `expired`. */

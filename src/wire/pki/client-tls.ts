@@ -2,14 +2,18 @@
 import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
 import { toError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
+import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import { type AllowedNames, createNameCheck } from "./allowed-names.ts";
-import { listCertificateNames, matchesHost } from "./host-name.ts";
+import {
+  type AllowedNames,
+  createNameCheck,
+  listCertificateNames,
+  matchesHost,
+} from "./certificate-names.ts";
 import { checkKeyPair, type KeyPairFiles, parsePemCertificate } from "./key-pair.ts";
 import { loadWithReload } from "./reloading.ts";
 import { checkContext, DEFAULT_PROTOCOL, type TlsProtocol } from "./secure-context.ts";
-import type { ClientTls } from "./tls.ts";
+import type { ClientTls, TlsFiles } from "./tls.ts";
 import { loadSystemAuthorities } from "./trust.ts";
 
 export interface ClientTlsOptions {
@@ -113,4 +117,20 @@ export function withAcceptedName(
 export function restrictToDomain(domain: string, tls: ClientTls): ClientTls {
   const suffix = `.${domain.toLowerCase().replace(/\.$/, "")}`;
   return withAcceptedName(domain, tls, (host) => host.toLowerCase().endsWith(suffix));
+}
+
+/**
+ * Creates a tool's TLS client settings from the files that the user named.
+ * Loads the files. @throws EnvironmentError naming the unreadable or unusable file.
+ */
+export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
+  return openClientTls(
+    {
+      files: certFile === "" ? undefined : { certFile, keyFile },
+      trustedCaFile: caFile === "" ? undefined : caFile,
+      skipVerification,
+      allowed: { commonNames: [], hostnames: [] },
+    },
+    silentLogger,
+  );
 }

@@ -15,7 +15,7 @@ import {
   findCertificateFaults,
   listCertificatePurposes,
 } from "./certificate-faults.ts";
-import { listCertificateNames } from "./host-name.ts";
+import { listCertificateNames } from "./certificate-names.ts";
 import { findMissingIssuer, formatDistinguishedName, isSignedBy, parsePemPrivateKey } from "./key-pair.ts";
 import { readCertificateFile } from "./reloading.ts";
 

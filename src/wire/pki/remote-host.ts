@@ -7,7 +7,7 @@ import type { X509Certificate } from "node:crypto";
 import { getErrorMessage } from "#lib/errors.ts";
 import { normalizeAddress } from "#lib/networks.ts";
 import { resolveReverse, systemResolver } from "#lib/resolver.ts";
-import { matchesHost, parseAlternativeNames } from "./host-name.ts";
+import { matchesHost, parseAlternativeNames } from "./certificate-names.ts";
 
 /** DNS lookups, which tests replace. */
 export interface HostResolver {

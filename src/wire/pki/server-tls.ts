@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import type { Logger } from "#lib/log/logger.ts";
-import { type AllowedNames, createNameCheck } from "./allowed-names.ts";
+import { type AllowedNames, createNameCheck } from "./certificate-names.ts";
 import {
   checkKeyPair,
   findMissingIssuer,

@@ -24,3 +24,18 @@ export function toKeyRange(key: string, rangeEnd: string): KeyRange {
 /** Like `toKeyRange`, but takes the bytes of a request. The result has latin1 strings. */
 export const decodeKeyRange = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange =>
   toKeyRange(decodeLatin1(key), decodeLatin1(rangeEnd));
+
+const ZERO = Uint8Array.of(0);
+
+/**
+ * Computes the `range_end` for a prefix query of the v3 API.
+ * Returns the first key after all keys with the prefix, or a zero byte if no such key exists.
+ */
+export function getPrefixEnd(prefix: Uint8Array): Uint8Array {
+  const last = prefix.findLastIndex((byte) => byte < 0xff);
+  if (last === -1) return ZERO;
+  // `slice` would not copy a Buffer.
+  const end = Uint8Array.from(prefix.subarray(0, last + 1));
+  end[last] = (end[last] ?? 0) + 1;
+  return end;
+}

@@ -2,6 +2,7 @@
 import { html } from "hono/html";
 import { VERSION } from "#lib/version.ts";
 import { getAssetName } from "./assets.ts";
+import { formatMessageHtml, verdict } from "./components.ts";
 
 /** HTML that is already escaped. */
 export type Markup = ReturnType<typeof html>;
@@ -106,4 +107,24 @@ ${isLive ? html`<p id="line" role="status">Live updates are off. <a href="">Relo
 </body>
 </html>
 `;
+}
+
+// ---- the pages for unknown addresses and failed requests
+
+/** @param root See `Page.root`. */
+export function notFoundPage(root: string): PageContent {
+  const title = "Page not found";
+  return {
+    title,
+    main: html`<div class="not-found"><p class="code">404</p><h1>${title}</h1><p>There is no page at this address. Check it for typing errors.</p>${homeLink(root)}</div>`,
+  };
+}
+
+export function errorPage(status: number, message: string, root: string): PageContent {
+  const title = status >= 500 ? "Request failed" : "Request rejected";
+  return { title, main: html`${verdict("bad", title, formatMessageHtml(message))}<p>${homeLink(root)}</p>` };
+}
+
+function homeLink(root: string): Markup {
+  return html`<a class="button" href="${root || "./"}">Go to the home page</a>`;
 }

@@ -8,7 +8,7 @@ import { probePeer } from "#agent/api/agent-client.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { advanceUntil, listenUntilTestEnds } from "./test-port.ts";
 

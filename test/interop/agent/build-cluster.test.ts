@@ -27,7 +27,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import { CompareTarget, KV, Lease } from "#wire/proto/gen/rpc.ts";
 

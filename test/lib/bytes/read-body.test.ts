@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, get, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 
 async function fetchChunkedResponse(...pieces: readonly string[]): Promise<IncomingMessage> {
   const server = createServer((_request, response) => {

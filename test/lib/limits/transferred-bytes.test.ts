@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import * as tls from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { getTransferredBytes } from "#lib/limits/transferred-bytes.ts";
+import { getTransferredBytes } from "#lib/limits/memory-budget.ts";
 
 const MB = 1_000_000;
 /** A pre-shared key needs no certificate. */

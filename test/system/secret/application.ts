@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { KV, newPutRequest } from "#wire/proto/gen/rpc.ts";
 
 const PAUSE_MS = 50;

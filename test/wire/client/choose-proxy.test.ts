@@ -3,8 +3,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { chooseProxy, chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
 import { dial } from "#wire/client/dial.ts";
-import { toDialTarget } from "#wire/client/dial-target.ts";
-import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
+import { parseGrpcTarget, toDialTarget } from "#wire/client/dial-target.ts";
 
 const PROXY = { HTTPS_PROXY: "http://proxy.example:3128" };
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseGrpcTarget } from "#wire/client/grpc-target.ts";
+import { parseGrpcTarget } from "#wire/client/dial-target.ts";
 
 test.for([
   ["etcd:2379", false, { text: "http://etcd:2379", host: "etcd", port: 2379, secure: false }],

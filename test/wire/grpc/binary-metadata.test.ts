@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { decodeBinary } from "#wire/grpc/binary-metadata.ts";
+import { decodeBinary } from "#wire/grpc/request-head.ts";
 
 test("binary metadata is decoded from base64, with or without padding", () => {
   fc.assert(

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { CallDeadlines } from "#wire/grpc/deadlines.ts";
+import { CallDeadlines } from "#wire/grpc/call-host.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();

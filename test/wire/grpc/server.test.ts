@@ -2,7 +2,7 @@
 import { compressionAlgorithms, Metadata, status } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
-import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { MethodMetrics } from "#wire/grpc/call-host.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { createEchoMethods, MANY } from "./support/echo.ts";
 import { EchoClient } from "./support/echo-client.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseTimeout } from "#wire/grpc/timeout.ts";
+import { parseTimeout } from "#wire/grpc/request-head.ts";
 
 test.each([
   ["1H", 3_600_000],

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { issueCertificate } from "#wire/pki/certificate.ts";
-import { matchesHost, parseAlternativeNames } from "#wire/pki/host-name.ts";
+import { matchesHost, parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 
 function certificate(name: string, names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
-import { parseAlternativeNames } from "#wire/pki/host-name.ts";
+import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 vi.mock(import("node:fs"), async (original) => {

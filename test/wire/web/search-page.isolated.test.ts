@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
 import { Documentation } from "#wire/web/documentation.ts";
-import { SearchIndex } from "#wire/web/search-index.ts";
+import { SearchIndex } from "#wire/web/search-page.ts";
 
 test("a search waits for only one search of a client that has sent many", async () => {
   const emptyIndex = await SearchIndex.build(new Map());

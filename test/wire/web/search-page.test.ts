@@ -4,8 +4,7 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
 import { DOCUMENTS } from "#wire/web/documents.ts";
-import { SearchIndex } from "#wire/web/search-index.ts";
-import { SearchPage } from "#wire/web/search-page.ts";
+import { SearchIndex, SearchPage } from "#wire/web/search-page.ts";
 
 const search = new SearchPage();
 const renderSearch = async (query: string): Promise<string> =>

@@ -9,7 +9,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import type { SecureContext } from "node:tls";
 import { buildQueryString, type HttpRequest, HttpResponse } from "@smithy/core/protocols";
-import { readBody } from "#lib/bytes/read-body.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { http } from "#lib/node-http.ts";

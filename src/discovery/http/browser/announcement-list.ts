@@ -4,8 +4,8 @@ import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listAnnouncements } from "#discovery/rules/signed/stored-messages.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
+import { badge } from "#wire/web/components.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { badge } from "#wire/web/status.ts";
 import { renderTimeAgo } from "./time-text.ts";
 
 /** Longer URLs are truncated. `?status` returns them in full. */

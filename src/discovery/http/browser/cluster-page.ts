@@ -27,11 +27,17 @@ import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
-import { copyable } from "#wire/web/copyable.ts";
+import {
+  badge,
+  banner,
+  copyable,
+  formatMessageHtml,
+  type Tone,
+  tabs,
+  verdict,
+} from "#wire/web/components.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
-import { badge, banner, formatMessageHtml, type Tone, verdict } from "#wire/web/status.ts";
-import { tabs } from "#wire/web/tabs.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
 import { renderStartSection, renderUseSection } from "./command-sections.ts";
 import {

@@ -12,8 +12,8 @@ import {
   type MemberCondition,
   type ReportedVerdict,
 } from "#wire/signed/reported-health.ts";
+import { badge, banner, formatMessageHtml, type Tone } from "#wire/web/components.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { badge, banner, formatMessageHtml, type Tone } from "#wire/web/status.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 /** The maximum number of problems in the banner. `?status` returns all of them. */

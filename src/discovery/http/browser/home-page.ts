@@ -3,9 +3,8 @@ import { html } from "hono/html";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { copyable } from "#wire/web/copyable.ts";
+import { banner, copyable, formatMessageHtml, verdict } from "#wire/web/components.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
-import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 
 export interface RejectedForm {

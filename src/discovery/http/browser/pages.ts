@@ -6,20 +6,19 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
-import { copyable } from "#wire/web/copyable.ts";
+import { banner, copyable, formatMessageHtml, seeOther, verdict } from "#wire/web/components.ts";
 import { Documentation } from "#wire/web/documentation.ts";
-import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
-import { seeOther } from "#wire/web/forms.ts";
 import {
+  errorPage,
   getRelativeRoot,
   type Link,
   type Markup,
+  notFoundPage,
   type Page,
   type PageContent,
   renderPageResponse,
 } from "#wire/web/page.ts";
-import { banner, formatMessageHtml, verdict } from "#wire/web/status.ts";
 import {
   getRequestCharge,
   getRequestLane,

@@ -6,7 +6,7 @@ import { listProtection } from "#discovery/rules/signed/list-protection.ts";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { SIDES, type Side } from "#wire/signed/protection.ts";
-import { copyable } from "#wire/web/copyable.ts";
+import { copyable } from "#wire/web/components.ts";
 import type { Markup } from "#wire/web/page.ts";
 import { isLocalService } from "./start-commands.ts";
 

@@ -13,9 +13,8 @@ import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
-import { seeOther } from "#wire/web/forms.ts";
-import { banner } from "#wire/web/status.ts";
+import { banner, seeOther } from "#wire/web/components.ts";
+import { errorPage, notFoundPage } from "#wire/web/page.ts";
 import { readParameters } from "../admin.ts";
 import {
   type App,

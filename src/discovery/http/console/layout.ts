@@ -1,5 +1,5 @@
 /** The header and the styles that all pages of the console share. */
-import { FORM_HEADERS, signOutForm } from "#wire/web/forms.ts";
+import { FORM_HEADERS, signOutForm } from "#wire/web/components.ts";
 import {
   getRelativeRoot,
   type Link,

@@ -16,9 +16,8 @@ import {
   selectNetworks,
   sumPurgeCounts,
 } from "#wire/discovery/admin-api.ts";
-import { seeOther } from "#wire/web/forms.ts";
+import { banner, formatMessageHtml, seeOther } from "#wire/web/components.ts";
 import { getRelativeRoot, type Markup, type Page, type PageContent } from "#wire/web/page.ts";
-import { banner, formatMessageHtml } from "#wire/web/status.ts";
 import { readParameters } from "../admin.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";

@@ -2,8 +2,8 @@
 import { html } from "hono/html";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
+import { banner, verdict } from "#wire/web/components.ts";
 import type { Markup } from "#wire/web/page.ts";
-import { banner, verdict } from "#wire/web/status.ts";
 import {
   type FolderEntry,
   type FolderListing,

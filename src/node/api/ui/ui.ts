@@ -14,13 +14,18 @@ import { RpcError } from "#wire/proto/rpc-error.ts";
 import { forgetRequest } from "#wire/server/held-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
+import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#wire/web/components.ts";
 import { Documentation } from "#wire/web/documentation.ts";
-import { errorPage, notFoundPage } from "#wire/web/error-page.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
-import { FORM_HEADERS, seeOther, signOutForm } from "#wire/web/forms.ts";
-import { getRelativeRoot, type Link, type Page, renderPageResponse } from "#wire/web/page.ts";
+import {
+  errorPage,
+  getRelativeRoot,
+  type Link,
+  notFoundPage,
+  type Page,
+  renderPageResponse,
+} from "#wire/web/page.ts";
 import { parseForm } from "#wire/web/parse-form.ts";
-import { banner, verdict } from "#wire/web/status.ts";
 import { IncomingRequest, isEncrypted } from "../http/request.ts";
 import type { V2Node } from "../v2/v2-node.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";

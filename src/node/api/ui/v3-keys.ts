@@ -7,7 +7,7 @@ import { formatGoDuration } from "#lib/go/duration.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
-import { getPrefixEnd } from "#wire/proto/prefix-end.ts";
+import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { toDecodedKeyValue } from "../v3/concurrency/lock-queue.ts";

@@ -8,7 +8,7 @@ import type { Histogram, Registry } from "@prometheus-io/client";
 import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
-import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { MethodMetrics } from "#wire/grpc/call-host.ts";
 import { getGoCodeName } from "#wire/proto/format-go-rpc-error.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcType } from "#wire/proto/rpc-method.ts";

@@ -5,9 +5,8 @@
 
 import { must } from "#lib/assert.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { MethodMetrics } from "#wire/grpc/metrics.ts";
-import type { Methods } from "#wire/grpc/service.ts";
-import { awaitWholeMessage } from "#wire/grpc/service.ts";
+import type { MethodMetrics } from "#wire/grpc/call-host.ts";
+import { awaitWholeMessage, type Methods } from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";

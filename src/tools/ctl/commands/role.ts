@@ -4,7 +4,7 @@ import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
 import { Auth } from "#wire/proto/gen/rpc.ts";
-import { getPrefixEnd } from "#wire/proto/prefix-end.ts";
+import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { parsePermissionRange, RANGE_FLAGS } from "../key-range.ts";

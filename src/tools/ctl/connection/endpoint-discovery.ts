@@ -8,7 +8,7 @@ import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 

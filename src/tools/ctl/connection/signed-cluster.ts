@@ -11,8 +11,7 @@ import {
 import { classifyClientFailure } from "#agent/member/cluster-access.ts";
 import { isSecure } from "#agent/rules/contact.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { createTokenService } from "#client/http/token-service.ts";
-import { withRateLimitRetry } from "#client/http/with-rate-limit-retry.ts";
+import { createTokenService, withRateLimitRetry } from "#client/http/token-service.ts";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";

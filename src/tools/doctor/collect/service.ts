@@ -4,8 +4,7 @@
  */
 
 import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
-import { send, type TokenService } from "#client/http/token-service.ts";
-import { requestStatus } from "#client/http/token-status.ts";
+import { requestStatus, send, type TokenService } from "#client/http/token-service.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";

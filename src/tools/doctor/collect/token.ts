@@ -11,7 +11,7 @@ import { RefusedError } from "#lib/errors.ts";
 import type { Environment } from "#wire/client/choose-proxy.ts";
 import { HttpClient } from "#wire/client/http-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";

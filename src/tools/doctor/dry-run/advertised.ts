@@ -5,7 +5,7 @@ import { networkInterfaces } from "node:os";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import { resolveHost } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";

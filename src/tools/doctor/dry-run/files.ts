@@ -9,7 +9,7 @@ import { openAuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import { warnAboutIgnoredTls } from "#node/member/listeners.ts";
 import { hasNoCertificate, openTlsSide } from "#node/member/node-tls.ts";
 import { readCertificates } from "#wire/pki/authority.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { LaunchSite } from "../files/launch.ts";

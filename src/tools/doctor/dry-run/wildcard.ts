@@ -3,7 +3,7 @@
  * reverse DNS name of the connecting address.
  */
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { parseAlternativeNames } from "#wire/pki/host-name.ts";
+import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
 import { resolveHost } from "../dns-query.ts";
 import type { LaunchSite } from "../files/launch.ts";

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { formatRemoteAddress } from "#lib/host-port.ts";
-import { getCommonName } from "#wire/pki/common-name.ts";
+import { getCommonName } from "#wire/pki/certificate-names.ts";
 
 export class ClientIdentity {
   readonly #socket: Socket;

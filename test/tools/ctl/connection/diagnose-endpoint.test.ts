@@ -8,7 +8,7 @@ import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { diagnoseEndpoint } from "#tools/ctl/connection/diagnose-endpoint.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 
 const PLAIN = openTlsFiles(NO_TLS);

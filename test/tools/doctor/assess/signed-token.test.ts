@@ -14,7 +14,7 @@ import { assessSignedToken, type SignedFacts } from "#tools/doctor/assess/signed
 import { addVerdict } from "#tools/doctor/assess/verdict.ts";
 import { diagnosePeers, diagnoseToken } from "#tools/doctor/diagnose-cluster.ts";
 import type { ReportSection } from "#tools/doctor/finding.ts";
-import { openTlsFiles } from "#wire/pki/open-tls-files.ts";
+import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import type { Health } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";

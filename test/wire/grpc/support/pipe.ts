@@ -4,10 +4,9 @@ import { Duplex } from "node:stream";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { GrpcCall } from "#wire/grpc/call.ts";
-import type { CallHost } from "#wire/grpc/call-host.ts";
-import { CallDeadlines } from "#wire/grpc/deadlines.ts";
+import { CallDeadlines, type CallHost } from "#wire/grpc/call-host.ts";
 import { type ConnectionHost, Http2Connection } from "#wire/grpc/http2/connection.ts";
-import { RejectedRequest } from "#wire/grpc/rejected-request.ts";
+import { RejectedRequest } from "#wire/grpc/server.ts";
 import { createEchoMethods } from "./echo.ts";
 import { FrameLog, type ReceivedFrame } from "./raw-client.ts";
 

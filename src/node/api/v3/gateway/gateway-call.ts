@@ -4,7 +4,7 @@ import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { MethodMetrics } from "#wire/grpc/metrics.ts";
+import type { MethodMetrics } from "#wire/grpc/call-host.ts";
 import type { MetadataName } from "#wire/grpc/request-head.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -3,8 +3,13 @@
 import { getEventListeners } from "node:events";
 import { Lane, schedulerStats } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
-import type { Decode, Encode, ServerCall, ServerStream } from "#wire/grpc/service.ts";
-import { awaitWholeMessage } from "#wire/grpc/service.ts";
+import {
+  awaitWholeMessage,
+  type Decode,
+  type Encode,
+  type ServerCall,
+  type ServerStream,
+} from "#wire/grpc/service.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 export class TestCall implements ServerCall {
