@@ -226,8 +226,8 @@ export async function readIfKnown(token: {
 const ATTEMPTS_MAX = 5;
 
 /**
- * Retries a change of a token that has lost a race, so that any number of reporters can run at once.
- * Runs `attempt` again if the token has changed between its read and its post.
+ * Runs `attempt` again if the token has changed between its read and its post, so that any number of reporters can run
+ * at once.
  */
 export async function repeatIfStale<T>(attempt: () => Promise<T>): Promise<T> {
   for (let count = 1; ; count++) {

@@ -35,10 +35,9 @@ export function warnAboutNameServers(options: ServeOptions, logger: Logger): voi
   );
 }
 
-// ---- keeping browsers away
-// Keeps browsers away from the names in `--dns-zone`. Anybody can choose where those names point, and a website there
-// could set cookies for the service's host. HSTS makes a browser insist on a certificate, and CAA keeps CAs from
-// issuing one.
+// ---- keeping browsers away from the names in `--dns-zone`
+// Anybody can choose where those names point, and a website there could set cookies for the service's host. HSTS makes
+// a browser insist on a certificate, and CAA keeps CAs from issuing one.
 
 const CAA_TTL_SECONDS = 300;
 const HSTS_SECONDS = 365 * 86_400;

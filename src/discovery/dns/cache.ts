@@ -115,7 +115,7 @@ export class DnsCache {
   }
 
   /**
-   * The service's own clock (token-clock.ts) is never ahead of the system clock, so an entry ends at the latest when HTTP
+   * The service's own clock (`createTokenClock`) is never ahead of the system clock, so an entry ends at the latest when HTTP
    * rejects its token. If it ends earlier, the registry is asked again.
    */
   #isCurrent({ scope, generation, expiresAt }: CacheEntry): boolean {

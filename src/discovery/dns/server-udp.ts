@@ -171,7 +171,9 @@ const WINDOW_MS = 1_000;
  * Response rate limiting (RRL, as in BIND and Knot) for UDP, where source addresses can be forged. A network over its
  * limit gets empty truncated replies. They amplify nothing, and a real client retries over TCP at once. BIND drops
  * every second reply instead, which makes Go's resolver wait 5 s. We drop replies only in a flood that would delay
- * other networks (server-udp.ts). Each network has a token bucket, stored as the time at which it is full again.
+ * other networks.
+ *
+ * Each network has a token bucket, stored as the time at which it is full again.
  */
 export class ResponseRateLimiter {
   readonly #costMs: number;

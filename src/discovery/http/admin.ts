@@ -121,7 +121,7 @@ async function respondWithDetails(
   return adminJsonResponse({ ...summary, url, ...buildTokenStatus(services, cluster) });
 }
 
-export function adminJsonResponse(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
+function adminJsonResponse(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
   return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
 }
 

@@ -95,8 +95,8 @@ interface PublishedNames {
   getDomain(cluster: TokenCluster): string | undefined;
 }
 
-// ---- keys
-// Keys in HTTP headers. A key in a query is never accepted, because proxies log URLs.
+// ---- keys in HTTP headers
+// A key in a query is never accepted, because proxies log URLs.
 
 export const OWNER_KEY_HEADER = "X-Quorate-Owner-Key";
 

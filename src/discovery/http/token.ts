@@ -380,8 +380,7 @@ function formatFullKey(key: KeyName): string {
 }
 
 // ---- custom tokens
-// Creates custom tokens with `PUT /v2/keys/ANY/PATH/_config/size` and `value=N`, as etcd's guides do with a real etcd.
-// token.ts handles all other requests below `/v2/keys`.
+// `PUT /v2/keys/ANY/PATH/_config/size` with `value=N` creates one, as etcd's guides do with a real etcd.
 
 /** Builds the error for an unknown custom token, with the command that creates it. */
 function createUnknownCustomTokenError({ key }: KeyName, baseUrl: string): V2Rejection {

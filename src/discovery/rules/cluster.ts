@@ -49,7 +49,7 @@ export interface TokenMember {
    * and for a v3 founder whose response was lost.
    */
   readonly answered: boolean;
-  /** The client connection that carried a v3 registration, if a load balancer named it (connection-name.ts). */
+  /** The client connection that carried a v3 registration, if a load balancer named it (v3/kv.ts). */
   readonly connection?: string | undefined;
 }
 

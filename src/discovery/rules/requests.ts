@@ -44,7 +44,7 @@ export interface RegisterRequest {
   readonly value: string;
   /** The client's normalised address. All clients on the service's own machine should appear as `127.0.0.1`. */
   readonly from: string;
-  /** The connection of a v3 client, if a load balancer named it (connection-name.ts). */
+  /** The connection of a v3 client, if a load balancer named it (v3/kv.ts). */
   readonly connection?: string | undefined;
   /** Discovery URLs that a v2 member may have been started with. Its ID shows which one it used. */
   readonly discoveryUrls: readonly string[];

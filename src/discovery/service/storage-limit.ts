@@ -367,8 +367,7 @@ function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {
   return networks.toSorted((a, b) => b.bytes - a.bytes);
 }
 
-// ---- the log of limited networks
-// Names a network in the log when it starts to be limited.
+// ---- naming a network in the log when it starts to be limited
 
 /** The flag that sets a limit. */
 export type LimitFlag =

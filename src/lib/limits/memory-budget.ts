@@ -456,8 +456,8 @@ interface SocketInternals {
 }
 
 /**
- * The progress of a connection, measured where bytes enter and leave the process.
- * Returns the bytes received plus the bytes that the operating system has accepted for sending.
+ * Measures a connection's progress where bytes enter and leave the process: the bytes received, plus the bytes that the
+ * operating system has accepted for sending.
  */
 export function getTransferredBytes(socket: Socket & SocketInternals): number {
   const handle = (socket._parent ?? socket)._handle;

@@ -43,10 +43,6 @@ export interface MethodMetrics {
   handled(code: Code, seconds: number): void;
 }
 
-/**
- * Expires calls at their deadlines. Thousands can be pending and most finish early, so they are grouped by tick and
- * share one timer.
- */
 export interface Expiring {
   /** A `performance.now()` value, in milliseconds. */
   readonly deadline: number | undefined;
@@ -56,6 +52,10 @@ export interface Expiring {
 /** The resolution of deadlines. */
 const TICK_MS = 10;
 
+/**
+ * Expires calls at their deadlines. Thousands can be pending and most finish early, so they are grouped by tick and
+ * share one timer.
+ */
 export class CallDeadlines {
   readonly #byTick = new Map<number, Set<Expiring>>();
   #timer: NodeJS.Timeout | undefined;

@@ -28,8 +28,8 @@ export const decodeKeyRange = (key: Uint8Array, rangeEnd: Uint8Array): KeyRange 
 const ZERO = Uint8Array.of(0);
 
 /**
- * Computes the `range_end` for a prefix query of the v3 API.
- * Returns the first key after all keys with the prefix, or a zero byte if no such key exists.
+ * Computes the `range_end` for a prefix query of the v3 API: the first key after all keys with the prefix, or a zero
+ * byte if no such key exists.
  */
 export function getPrefixEnd(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);

@@ -2,8 +2,8 @@
 import { html } from "hono/html";
 import type { Markup } from "./page.ts";
 
-// ---- status
-// Verdicts, banners and badges. Each has a colour, an icon and words, so that none depends on colour alone.
+// ---- verdicts, banners and badges
+// Each has a colour, an icon and words, so that none depends on colour alone.
 
 export type Tone = "good" | "pending" | "warning" | "bad" | "neutral";
 
@@ -48,8 +48,7 @@ export function copyable(text: string | Markup, label: string): Markup {
   return html`<div class="command"><pre tabindex="0"><code>${text}</code></pre><button type="button" class="copy" aria-label="${label}">Copy</button></div>`;
 }
 
-// ---- tabs
-// Tabs made of radio buttons, which work by keyboard and without JavaScript.
+// ---- tabs made of radio buttons, which work by keyboard and without JavaScript.
 
 export interface Tab {
   /** Unique on the page and stable, so that a live update keeps the selected tab. */

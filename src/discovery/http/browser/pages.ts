@@ -227,9 +227,8 @@ ${copyable(ownerKey, "Copy the owner key")}
 const CACHE_MS = 10_000;
 
 /**
- * The public page `/status`. It shows neither rejected requests nor storage, which would tell an attacker how far a
- * flood has got.
- * Returns a function that renders the page from the health check's result.
+ * Returns a function that renders the public page `/status` from the health check's result. The page shows neither
+ * rejected requests nor storage, which would tell an attacker how far a flood has got.
  */
 function createStatusPage(discovery: Discovery): (failure: string | undefined) => Promise<PageContent> {
   const figures = cacheResult(CACHE_MS, () => readFigures(discovery));

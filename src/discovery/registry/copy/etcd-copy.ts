@@ -92,8 +92,7 @@ function getAdvice(error: EtcdError): string {
   return "check the etcd cluster";
 }
 
-// ---- the source
-// Reads a registry in etcd at one revision.
+// ---- the source, which is read at one revision
 
 /** @throws RefusedError registry_missing, or StoreError. */
 export async function openEtcdSource(etcd: EtcdLocation): Promise<CopySource> {
