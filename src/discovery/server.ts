@@ -97,7 +97,7 @@ export async function startServing(
     const evictions = metrics.trackMemory(options.memory, budget);
     budget.onEvicted = (ip) => {
       evictions.inc();
-      discovery.countRejection(ip, "memory-limit");
+      discovery.storage.countRejection(ip, "memory-limit");
     };
     const tls = fileTls ?? certificate;
     const core: Core = { options, tls, certificate, access, discovery, metrics, budget, logger };
@@ -192,11 +192,11 @@ function startHttpAndGrpc(
   const logger = core.logger.named("discovery/http");
   const clients = new ClientAddresses(options.trustProxy);
   const rateLimit = new RateLimit(options.rateLimit);
-  rateLimit.onRejected = (ip) => discovery.countRejection(ip, "rate-limit");
+  rateLimit.onRejected = (ip) => discovery.storage.countRejection(ip, "rate-limit");
   let overClientLimit = 0;
   const onClientLimit = (of: "connections" | "polls", ip: string): void => {
     overClientLimit++;
-    discovery.countRejection(ip, "client-limit");
+    discovery.storage.countRejection(ip, "client-limit");
     metrics.clientLimitRejections.inc({ of });
   };
   discovery.activity.include(() => ({ refused: rateLimit.rejectedCount + overClientLimit }));

@@ -164,12 +164,10 @@ export const PURGE_PARAMETERS = {
 };
 
 export function handleShowStorage({ discovery }: HttpServices): HttpHandler {
-  return (c) =>
-    Promise.resolve(
-      adminJsonResponse(
-        discovery.describeStorage(readParameters(STORAGE_PARAMETERS, getQueryParameters(c)).limit),
-      ),
-    );
+  return (c) => {
+    const { limit } = readParameters(STORAGE_PARAMETERS, getQueryParameters(c));
+    return adminJsonResponse(discovery.storage.describe(limit));
+  };
 }
 
 /** Responds with one step of a purge. The cursor is the registry's cursor, encoded as base64url. */

@@ -130,7 +130,10 @@ function createDiscoveryRoutes(services: HttpServices, browser: BrowserPages): A
   const app = new Hono<HttpEnv>();
   const wrapKeyRoute = (handle: HttpHandler): HttpHandler =>
     observeRequests(services, "token", handle, handleKeyError);
-  const otherMethods = allowOnlyOnKeys("GET, PUT, DELETE, HEAD");
+  // On these paths, even this error must be etcd's JSON.
+  const otherMethods = allowOnly("GET, PUT, DELETE, HEAD", (message, headers) => {
+    throw new V2Rejection("methodNotAllowed", message, headers);
+  });
   // GET /TOKEN, /TOKEN?signed, /TOKEN?status, /TOKEN?domain, /TOKEN?wait=true, /TOKEN/MEMBER, /TOKEN/_config/size
   app.get("/*", wrapKeyRoute(limitReads(services, (c) => handleReadKey(services, browser, c))));
   // PUT /TOKEN/MEMBER registers a member, and PUT /TOKEN/_config/size creates a custom token.
@@ -168,13 +171,6 @@ function allowOnly(
     method === "OPTIONS"
       ? new Response(null, { status: 204, headers })
       : reject(`${method} is not allowed on this path; allowed: ${headers.Allow}`, headers);
-}
-
-/** Like `allowOnly`, with an error in etcd's JSON. */
-function allowOnlyOnKeys(methods: string): HttpHandler {
-  return allowOnly(methods, (message, headers) => {
-    throw new V2Rejection("methodNotAllowed", message, headers);
-  });
 }
 
 /**

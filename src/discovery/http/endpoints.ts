@@ -24,7 +24,7 @@ export function handleHealth(check: HealthCheck, discovery: Pick<Discovery, "sto
     if (reason !== undefined) return plainTextError(503, `registrations cannot be stored: ${reason}`);
     // Existing tokens still work in a full registry, so a container must not be restarted for it.
     return new Response("OK", {
-      headers: { ...PLAIN, ...buildWarningHeader([discovery.storage.problem ?? []].flat()) },
+      headers: { ...PLAIN, ...buildWarningHeader([discovery.storage.state.problem ?? []].flat()) },
     });
   };
 }

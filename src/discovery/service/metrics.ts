@@ -89,7 +89,7 @@ export class ServiceMetrics {
       "quorate_storage_bytes",
       "The storage limit, the part of it that is free for new tokens, and the size and limit of strangers' signed and permanent tokens",
       () => {
-        const { limit, free, protected: used, protectedLimit } = discovery.storage;
+        const { limit, free, protected: used, protectedLimit } = discovery.storage.state;
         return Object.entries({ limit, free, protected: used, protected_limit: protectedLimit });
       },
       ["of"],
@@ -97,12 +97,12 @@ export class ServiceMetrics {
     this.#metrics.computedGauge(
       "quorate_registry_counting",
       "1 while this front end is still counting the stored tokens, so that its figures about them are too low",
-      () => Number(discovery.storage.isCounting),
+      () => Number(discovery.storage.state.isCounting),
     );
     this.#metrics.computedCounter(
       "quorate_storage_refusals_total",
       "Changes rejected because a network had reached its limit, or the whole registry was full",
-      () => Object.entries(discovery.storage.refused),
+      () => Object.entries(discovery.storage.state.refused),
       ["of"],
     );
     this.#metrics.computedCounter(

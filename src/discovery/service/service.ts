@@ -8,7 +8,6 @@ import { must } from "#lib/assert.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
-import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
@@ -56,7 +55,7 @@ import { ExpiryCollector } from "./expiry.ts";
 import { createTokenClock, LiveTokens } from "./live-tokens.ts";
 import { LongPolls, type WaitOutcome, type WaitRequest } from "./long-polls.ts";
 import { RefusalWriter } from "./refusal-writer.ts";
-import { type LimitFlag, StorageLimit, type StorageState } from "./storage-limit.ts";
+import { StorageLimit } from "./storage-limit.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 /** How often the trusted time and the activity are stored. After a crash, the next start continues from there. */
@@ -84,13 +83,13 @@ export async function createDiscovery(options: DiscoveryOptions): Promise<Discov
 export class Discovery extends LiveTokens {
   readonly activity: ActivityRecorder;
   readonly evictor: Evictor;
+  readonly storage: StorageLimit;
   /** The system clock, in milliseconds since 1970. Ages and health use it; expiry uses `now`, which ignores jumps. */
   readonly systemNow: () => number;
   readonly #saveTimer: NodeJS.Timeout;
   readonly #mintToken: () => Token;
   readonly #logger: Logger;
   readonly #polls: LongPolls;
-  readonly #storage: StorageLimit;
   readonly #collector: ExpiryCollector;
   readonly #events: EventLog;
   readonly #refusals: RefusalWriter;
@@ -107,9 +106,9 @@ export class Discovery extends LiveTokens {
     this.#polls = new LongPolls(this, ownLogger);
     this.systemNow = systemNow;
     this.#events = new EventLog(logger);
-    this.#storage = new StorageLimit(registry.usage, options, monotonicNow);
-    this.#refusals = new RefusalWriter(registry, this.#storage, monotonicNow);
-    this.activity = new ActivityRecorder(registry, () => this.storage, systemNow, ownLogger);
+    this.storage = new StorageLimit(registry.usage, options, monotonicNow);
+    this.#refusals = new RefusalWriter(registry, this.storage, monotonicNow);
+    this.activity = new ActivityRecorder(registry, () => this.storage.state, systemNow, ownLogger);
     this.activity.include(() => this.#events.counts);
     const save = (): void => void this.saveTime().then(() => this.activity.save());
     this.#saveTimer = setInterval(save, SAVE_TIME_INTERVAL_MS).unref();
@@ -124,7 +123,7 @@ export class Discovery extends LiveTokens {
     if (options.hasDnsSecondaries === true) void this.#collector.collectPromptly(registry);
     this.evictor = new Evictor({
       registry,
-      storage: this.#storage,
+      storage: this.storage,
       events: this.#events,
       logger,
       now: () => this.now(),
@@ -132,20 +131,6 @@ export class Discovery extends LiveTokens {
       trustsClients: options.trustsClients === true,
       collectExpired: () => this.collectExpired(),
     });
-  }
-
-  get storage(): StorageState {
-    return this.#storage.state;
-  }
-
-  /** See `StorageLimit.describe`. */
-  describeStorage(networksMax: number): StorageUse {
-    return this.#storage.describe(networksMax);
-  }
-
-  /** See `StorageLimit.countRejection`. */
-  countRejection(from: string, limit: LimitFlag): void {
-    this.#storage.countRejection(from, limit);
   }
 
   /** The number of clusters in each state of health. It includes expired tokens until they are swept. */
@@ -176,7 +161,7 @@ export class Discovery extends LiveTokens {
    * @throws RefusedError like `createCluster` and `StorageReservation.charge`, or domain_taken.
    */
   async create(request: CreateRequest): Promise<TokenCluster> {
-    const reservation = this.#storage.createReservation(request.caller?.from);
+    const reservation = this.storage.createReservation(request.caller?.from);
     try {
       const cluster = await this.registry.insert((nextIndex) => {
         this.checkNotClosing();
@@ -252,7 +237,7 @@ export class Discovery extends LiveTokens {
     // The member stays in a cache.
     const { token, id, value, from, connection } = received;
     const request = { ...received, ...copyStrings({ id, value, from, connection }) };
-    const reservation = this.#storage.createReservation(request.from);
+    const reservation = this.storage.createReservation(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = requireLive(applyExpiry(this.rules, stored, this.now()));
       // A load balancer's first try can still wait for the store when a later try has succeeded. It must not undo the
@@ -425,7 +410,7 @@ export class Discovery extends LiveTokens {
   /** @throws EnvironmentError if a registration could not be stored now. */
   async checkWritable(): Promise<void> {
     await this.registry.checkWritable();
-    this.#storage.checkWritable();
+    this.storage.checkWritable();
   }
 
   /** Finishes pending writes, ends the long polls and closes the registry. */
@@ -463,7 +448,7 @@ export class Discovery extends LiveTokens {
     caller: Caller | undefined,
     rule: (state: StoredTokenState, moment: Moment) => T,
   ): Promise<Updated<T & TokenChange>> {
-    const reservation = this.#storage.createReservation(caller?.from);
+    const reservation = this.storage.createReservation(caller?.from);
     const updated = await this.#update(token, (stored, nextIndex) => {
       const now = this.now();
       const old = applyExpiry(this.rules, stored, now);

@@ -370,12 +370,7 @@ function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {
 // ---- naming a network in the log when it starts to be limited
 
 /** The flag that sets a limit. */
-export type LimitFlag =
-  | "memory-limit"
-  | "client-limit"
-  | "rate-limit"
-  | "storage-limit"
-  | "max-permanent-tokens";
+type LimitFlag = "memory-limit" | "client-limit" | "rate-limit" | "storage-limit" | "max-permanent-tokens";
 type LimitLog = (from: string, limit: LimitFlag) => void;
 
 /** A network is named again if the same limit has left it alone for this long. */

@@ -32,7 +32,7 @@ const UDP_EARNED_PART = 1 / 2;
 /** The UDP client is never further ahead of its third, or further behind it, than this. */
 const UDP_BALANCE_MS_MAX = 20;
 
-export class NetworkState<Lane extends FairUser> extends FairUser {
+class NetworkState<Lane extends FairUser> extends FairUser {
   /** The addresses that have waiting work. */
   readonly addresses = new FairQueue<AddressState<Lane>>();
   readonly usage: NetworkUsage;

@@ -76,7 +76,7 @@ test("token purge cleans up after the large networks that token networks shows, 
     (await quorate(["token", ...args, "--server", service.url, "--access-key-file", adminKeyFile])).stdout;
   expect(await run("purge", "--larger-than=10")).toContain("This would delete 2 tokens and 0 tombstones");
   for (const from of ["192.0.2.1", "198.51.100.1", "198.51.100.2", "2001:db8::1", "2001:db8::2"])
-    discovery.countRejection(from, "rate-limit");
+    discovery.storage.countRejection(from, "rate-limit");
   expect(await run("purge", "--min-rejections=2", "--newer-than=2h", "--yes")).toContain(
     "Deleted 2 tokens and 0 tombstones",
   );

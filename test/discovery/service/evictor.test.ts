@@ -134,7 +134,7 @@ test("a /48 and fifty /24 networks cannot block others with reports, in a regist
     };
     while ((await Promise.all([attack(), attack(), attack(), attack()])).includes("ok"));
   }
-  expect(discovery.storage.free).toBeGreaterThan(32 * MIB);
+  expect(discovery.storage.state.free).toBeGreaterThan(32 * MIB);
   await send(new TokenKey(), descriptor(NOW), HONEST);
   const { token } = await create(HONEST);
   for (const n of [1, 2, 3, 4]) await discovery.register(request(n, { token }));

@@ -174,14 +174,14 @@ test("a front end says that it is still counting, and meanwhile limits new token
     };
   };
   const { discovery } = await time.run(site.start(slowDown, { permanentTokensMax: 1 }));
-  expect(discovery.describeStorage(9)).toMatchObject({ counting: true, networks: [] });
+  expect(discovery.storage.describe(9)).toMatchObject({ counting: true, networks: [] });
   expect(
     await new ServiceMetrics(discovery).registry.getSingleMetricAsString("quorate_registry_counting"),
   ).toMatch(/ 1$/);
   await time.run(create(discovery, "192.0.2.1", 10));
   expect(await time.run(getOutcome(create(discovery, "192.0.2.1", 10)))).toBe("permanent_limit");
   await time.pass(15_000);
-  const { counting, networks } = discovery.describeStorage(9);
+  const { counting, networks } = discovery.storage.describe(9);
   expect([counting, networks.length]).toEqual([undefined, 2]);
 });
 
@@ -193,7 +193,7 @@ test("a front end warns if its etcd does not compact", async () => {
     site.start((each) => Object.assign(each, { space: () => Promise.resolve({ capacity: MIB, used: 0 }) })),
   );
   await time.pass(2000);
-  expect(discovery.storage).toMatchObject({ historyProblem: undefined });
+  expect(discovery.storage.state).toMatchObject({ historyProblem: undefined });
   expect(logged).toContainEqual(expect.stringContaining("has never been compacted"));
 
   await time.run(create(discovery, from));
@@ -202,10 +202,10 @@ test("a front end warns if its etcd does not compact", async () => {
   const now = machine.now.bind(machine);
   machine.now = () => now() + 3 * HOUR_MS;
   await time.pass(3000);
-  expect(discovery.storage.historyProblem).toMatch(
+  expect(discovery.storage.state.historyProblem).toMatch(
     /not been compacted for 3 hours.*--auto-compaction-retention/,
   );
-  expect(logged).toContain(discovery.storage.historyProblem);
+  expect(logged).toContain(discovery.storage.state.historyProblem);
 });
 
 type Attack = (discovery: Discovery, n: number) => Promise<unknown>;

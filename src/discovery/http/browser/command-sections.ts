@@ -39,7 +39,7 @@ export function renderStartSection(
     return {
       id,
       label,
-      content: html`<p class="hint">${hint}${link}</p>${renderChoice(`${id}-program`, "Program", programs)}`,
+      content: html`<p class="hint">${hint}${link}</p>${renderPrograms(`${id}-program`, programs)}`,
     };
   });
   if (methods.length === 0) return undefined;
@@ -73,9 +73,9 @@ function buildProgramTab(id: string, { program, note, commands }: StartCommand, 
   };
 }
 
-/** A single item needs no tabs. */
-function renderChoice(name: string, title: string, items: readonly Tab[]): Markup | undefined {
-  return items.length > 1 ? tabs(name, title, items) : items[0]?.content;
+/** A single program needs no tabs. */
+function renderPrograms(name: string, programs: readonly Tab[]): Markup | undefined {
+  return programs.length > 1 ? tabs(name, "Program", programs) : programs[0]?.content;
 }
 
 function toElementId(label: string): string {

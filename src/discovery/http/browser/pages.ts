@@ -245,7 +245,7 @@ function renderVerdict(discovery: Discovery, failure: string | undefined): Marku
       "The service is failing",
       "New tokens and registrations may fail. Running clusters are not affected.",
     );
-  if (discovery.storage.problem !== undefined)
+  if (discovery.storage.state.problem !== undefined)
     return verdict(
       "warning",
       "The service is full",

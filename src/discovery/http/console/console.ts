@@ -155,7 +155,7 @@ export function createConsole(services: HttpServices): App {
 
 /** Returns undefined while a front end over etcd is still counting, which can take a minute after its start. */
 async function readStats(discovery: Discovery): Promise<StoreStats | undefined> {
-  return discovery.storage.isCounting ? undefined : discovery.stats();
+  return discovery.storage.state.isCounting ? undefined : discovery.stats();
 }
 
 function usesScan({ filter, search }: ListQuery): boolean {

@@ -51,7 +51,7 @@ export function serveNetworks(
     }
     const given = getQueryParameters(c);
     const list = (notice: Markup | ""): PageContent =>
-      renderList(services.discovery.describeStorage(ROWS_MAX), path, given, notice);
+      renderList(services.discovery.storage.describe(ROWS_MAX), path, given, notice);
     if (!given.has("preview"))
       return respond(c, list(given.has("deleted") ? banner("good", "Tokens deleted", html``) : ""));
     try {
@@ -79,7 +79,7 @@ function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQu
     networks:
       largerThan === undefined && minRejections === undefined
         ? networks
-        : selectNetworks(discovery.describeStorage(NETWORKS_MAX), {
+        : selectNetworks(discovery.storage.describe(NETWORKS_MAX), {
             among: networks,
             largerThan,
             minRejections,

@@ -49,7 +49,7 @@ export class OverviewPage {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
     const view = await ActivityView.open(discovery, period);
     const now = discovery.systemNow();
-    const { storage } = discovery;
+    const storage = discovery.storage.state;
     const checks = [
       checkCertificate(this.#readCertificate(), certificate?.renewal, now),
       checkDelegation(this.#readZones(now), options.publicHost !== undefined, now),

@@ -370,7 +370,10 @@ test("the first page of a large registry reads only its own tokens, and gives no
 test("the list does not wait for a front end that is still counting, and says why it has no numbers", async () => {
   const { create, discovery, text } = await open();
   await create("payments");
-  vi.spyOn(discovery, "storage", "get").mockReturnValue({ ...discovery.storage, isCounting: true });
+  vi.spyOn(discovery.storage, "state", "get").mockReturnValue({
+    ...discovery.storage.state,
+    isCounting: true,
+  });
   const stats = vi.spyOn(discovery, "stats");
   expect(await text("list")).toMatch(/>All<\/a>.*still counting.*>payments</s);
   expect(stats).not.toHaveBeenCalled();
