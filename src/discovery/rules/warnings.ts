@@ -4,6 +4,7 @@
  */
 
 import { plural } from "#lib/plural.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
 import { getCustomLabel, isHostLabel } from "./domain-name.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
@@ -61,7 +62,7 @@ function describeAdvertisers(voters: readonly Voter[]): string {
 }
 
 function findSizeWarnings(size: number): string[] {
-  const failures = Math.floor((size - 1) / 2);
+  const failures = size - getQuorum(size);
   if (size === 1) return ["a cluster of 1 has no fault tolerance; use 3 or 5 members in production"];
   if (size % 2 === 0) {
     return [

@@ -1,8 +1,10 @@
 /** The pages with the form that creates a token: the home page and the page for a missing token. */
+
 import { html } from "hono/html";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
+import { getQuorum } from "#lib/quorum.ts";
 import { banner, copyable, formatMessageHtml, verdict } from "#wire/web/components.ts";
 import type { Markup, PageContent } from "#wire/web/page.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
@@ -118,7 +120,7 @@ function renderSizeField({ maxSize }: ServeOptions, rejected: RejectedForm | und
     Number.isInteger(given) && given >= 1 && given <= maxSize ? given : Math.min(USUAL_SIZE, maxSize);
   const sizes = [...new Set([...SIZES, chosen])].filter((size) => size <= maxSize).toSorted((a, b) => a - b);
   return html`<fieldset class="sizes"><legend>Number of members</legend>${sizes.map((size) => {
-    const failures = Math.floor((size - 1) / 2);
+    const failures = size - getQuorum(size);
     return html`<label><input type="radio" name="size" value="${size}"${size === chosen ? html` checked` : ""}> <b>${size}</b> <span>${failures === 0 ? "For testing" : `${failures} can fail`}</span></label>`;
   })}</fieldset>${renderFieldError("size", rejected)}`;
 }
