@@ -60,57 +60,6 @@ test.for(damageJoinUrl(joinUrl))(
   },
 );
 
-/** A secret of quorate 0.3 has no checksum. */
-const oldSecret = `${secret.slice(0, -1)}${secret.endsWith("0") ? "1" : "0"}`;
-const oldJoinUrl = `${url}#${oldSecret}`;
-const USE_ADOPT = /join URL of quorate 0\.3[^]*`quorate adopt --endpoints/;
-
-test.for([
-  "join --discovery URL -- true --data-dir DIR",
-  "join --secret-file FILE -- true --data-dir DIR",
-  "join -- true --data-dir DIR --discovery URL",
-  "ETCD_DISCOVERY=URL join -- true --data-dir DIR",
-  "QUORATE_JOIN_URL=URL join -- true --data-dir DIR",
-  "node --data-dir DIR --discovery URL",
-  "ETCD_DISCOVERY=URL node --data-dir DIR",
-  "discover --discovery URL --name a --peer-urls http://10.0.1.10:2380",
-  "status --discovery URL",
-  "ETCD_DISCOVERY=URL status",
-  "ctl get a --discovery URL",
-  "ETCD_DISCOVERY=URL ctl get a",
-  "doctor URL",
-  "QUORATE_JOIN_URL=URL doctor",
-  "doctor -- quorate node --data-dir DIR --discovery URL",
-  "doctor -- quorate join --discovery URL -- etcd --data-dir DIR",
-  "leave --name a --discovery URL",
-  "recover --discovery URL",
-  "restore --time latest --discovery URL",
-  "backup --list --from DIR --discovery URL",
-  "credentials --name app --dir DIR --discovery URL",
-  "up --restore latest --backup-to DIR --discovery URL",
-  "adopt --endpoints http://127.0.0.1:1 --discovery URL",
-  "token resize 3 --discovery URL",
-  "token delete URL",
-  "token show URL --access-key-file FILE",
-])("a join URL of quorate 0.3 is rejected with the advice to adopt the cluster: %s", async (line) => {
-  const folder = createTemporaryFolder();
-  writeFileSync(`${folder}/url`, oldJoinUrl);
-  const values = new Map([
-    ["URL", oldJoinUrl],
-    ["FILE", `${folder}/url`],
-    ["DIR", `${folder}/data`],
-  ]);
-  const [, variable, command = ""] = /^(?:(\w+)=URL )?(.*)/.exec(line) ?? [];
-  if (variable !== undefined) vi.stubEnv(variable, oldJoinUrl);
-  expect(await runFailing(...command.split(" ").map((word) => values.get(word) ?? word))).toMatch(USE_ADOPT);
-  expect(readdirSync(folder)).toEqual(["url"]);
-});
-
-test("a join URL of quorate 0.3 is hidden in logs, and is not accepted as another flag's value", async () => {
-  expect(hideUrlSecrets(`got "${oldJoinUrl}"`)).toBe(`got "${url}#SECRET"`);
-  expect(await runFailing("new", "--label", oldJoinUrl)).toContain("must not be set to a join URL");
-});
-
 test.for([
   "new --label",
   "new --server",

@@ -4,12 +4,10 @@ import { RefusedError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
-import { checkNotOldJoinUrl } from "#wire/signed/old-join-url.ts";
 import { containsSecret } from "#wire/signed/secret-checksum.ts";
 
 /** Normalizes a discovery URL as etcd does: drops credentials and fragment, and keeps the query. */
 export function parseTokenUrl(text: string): URL {
-  checkNotOldJoinUrl(text);
   if (containsSecret(text))
     throw new RefusedError("token_url", "expected a discovery URL, but got the secret of a join URL", {
       advice: "give the join URL to `quorate join`",

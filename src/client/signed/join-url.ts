@@ -7,7 +7,6 @@ import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hasJoinSecret, hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { checkNotOldJoinUrl } from "#wire/signed/old-join-url.ts";
 import { containsSecret, hasChecksum, SECRET_DIGITS } from "#wire/signed/secret-checksum.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { extractToken } from "../http/token-url.ts";
@@ -67,7 +66,6 @@ export function toPageUrl(text: string): string {
 
 /** Throws RefusedError token_url for a signed token, because etcd's discovery protocols cannot use one. */
 export function assertOpenToken(text: string): void {
-  checkNotOldJoinUrl(text);
   if (isSigned(text))
     throw new RefusedError("token_url", "this is a signed token, which only `quorate join` can use", {
       advice: "set QUORATE_JOIN_URL to the join URL, and run `quorate join`",
@@ -76,7 +74,6 @@ export function assertOpenToken(text: string): void {
 
 /** Splits a join URL into its server and its secret. @param subject The name of the text in error messages. */
 function parse(text: string, subject: string): { server: string; secret: string } {
-  checkNotOldJoinUrl(text);
   if (SIGNED_TOKEN.test(extractToken(text)) && !hasJoinSecret(text))
     throw new RefusedError("bad_secret", `the URL of the token's page was given in place of ${subject}`, {
       advice: COPY_AGAIN,

@@ -3,7 +3,6 @@ import { RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
-import { checkNotOldJoinUrl } from "#wire/signed/old-join-url.ts";
 
 /** `quorate join` also reads these among the settings of the command that it wraps, and does not pass them on. */
 export const AGENT_FLAG_NAMES: readonly string[] = [
@@ -27,10 +26,9 @@ export function looksLikeJoinUrl(url: string): boolean {
 
 /**
  * Checks that a URL is not a join URL, which only the agent can use.
- * @throws RefusedError needs_agent or bad_secret. The message does not quote the URL, because it may contain the secret.
+ * @throws RefusedError needs_agent. The message does not quote the URL, because it may contain the secret.
  */
 export function checkNotJoinUrl(url: string): void {
-  checkNotOldJoinUrl(url);
   if (looksLikeJoinUrl(url))
     throw new RefusedError("needs_agent", "a member cannot use a join URL by itself", { advice: USE_JOIN });
 }

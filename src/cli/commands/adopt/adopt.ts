@@ -10,7 +10,6 @@ import { formatJoinUrl, isJoinUrl, toPageUrl } from "#client/signed/join-url.ts"
 import type { ReportContent } from "#client/signed/next-report.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
-import { hasOldJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { classifyReach } from "#tools/doctor/hosts.ts";
@@ -92,9 +91,8 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
 }
 
 async function createJoinUrl(values: AdoptValues, server: string | undefined): Promise<void> {
-  // Ignore a join URL of quorate 0.3 in the environment, because this command is the way to replace it.
   const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find(
-    (url) => url !== undefined && isJoinUrl(url) && !hasOldJoinSecret(url),
+    (url) => url !== undefined && isJoinUrl(url),
   );
   if (oldUrl === undefined) return adoptEndpoints(values, server ?? values.server);
   // Do not send the access key to the old token's service. It is meant for the new token's service, which may be a

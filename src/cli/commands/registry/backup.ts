@@ -29,7 +29,7 @@ import {
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { hasJoinSecret, hasOldJoinSecret } from "#lib/hide-secrets.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -120,8 +120,9 @@ function readSecret(secretFile: string): string | undefined {
   const fromVariable = process.env[SECRET_VARIABLE]?.trim() || undefined;
   if (secretFile === "") return fromVariable;
   const secret = readSecretFile(secretFile);
-  // Version 0.3 encrypted with the secret in its join URL. Ignoring that file would silently end the encryption.
-  if (hasOldJoinSecret(secret)) return secret.slice(secret.indexOf("#") + 1);
+  // Version 0.4 also accepts a file with `SERVER/TOKEN#SECRET`, so a service may still encrypt its backups with one.
+  const afterToken = /\/[0-9a-f]{48}\/*#([0-9a-f]{64})$/.exec(secret)?.[1];
+  if (afterToken !== undefined) return afterToken;
   return secretFile === process.env["QUORATE_SECRET_FILE"] && hasJoinSecret(secret) ? fromVariable : secret;
 }
 
