@@ -2,8 +2,8 @@
 # Builds the previous release and its packages in .cache/previous-release, for the tests of upgrades. Keeps a finished build.
 set -eu
 # `npm version` rewrites these two lines.
-# Version 0.3.0.
-commit=c87422fa
+# Version 0.4.0.
+commit=46c2612a
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release

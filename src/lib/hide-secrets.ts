@@ -22,9 +22,7 @@ const LOGIN_FLAG = /^--?(?:user|[\w-]*password)$/;
  * etcd keys, which can look like secrets.
  */
 export function hideUrlSecrets(text: string): string {
-  return text
-    .replaceAll(AFTER_SCHEME, "$1SECRET")
-    .replaceAll(BEFORE_HOST, "SECRET");
+  return text.replaceAll(AFTER_SCHEME, "$1SECRET").replaceAll(BEFORE_HOST, "SECRET");
 }
 
 /**

@@ -91,9 +91,7 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
 }
 
 async function createJoinUrl(values: AdoptValues, server: string | undefined): Promise<void> {
-  const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find(
-    (url) => url !== undefined && isJoinUrl(url),
-  );
+  const oldUrl = [findJoinUrl({}), findPreviousJoinUrl()].find((url) => url !== undefined && isJoinUrl(url));
   if (oldUrl === undefined) return adoptEndpoints(values, server ?? values.server);
   // Do not send the access key to the old token's service. It is meant for the new token's service, which may be a
   // different one.

@@ -48,28 +48,22 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
   );
 });
 
-test(
-  "nodes send each other SQLite files, but exchange bbolt files with the previous release",
-  LONG,
-  async (context) => {
-    const [lab, quorate, previous] = openReleases(context, "quorate", "previous");
-    const cluster = await V3Cluster.found(lab, [quorate, quorate, previous]);
-    await cluster.waitForVersion("3.5");
-    // There is no load, because the previous release can send a wrong snapshot during a compaction.
-    for (const from of [0, 1, 2]) {
-      const sender = cluster.at(from);
-      await call(sender, "kv/put", { key: btoa(sender.name), value: PAIR.value });
-      await cluster.sendSnapshot(sender, cluster.at((from + 1) % 3));
-      if (from === 0) await sender.program.waitForOutput(/sent database snapshot.*"format":"sqlite"/);
-      if (from === 1) await sender.program.waitForOutput(/sent database snapshot.*"format":"bbolt"/);
-    }
-    expect(await waitForAgreement(cluster)).toContain(btoa(cluster.at(2).name));
-    const hashes = await Promise.all(
-      cluster.members.map((member) => call<{ hash: number }>(member, "maintenance/hashkv")),
-    );
-    expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
-  },
-);
+test("nodes exchange SQLite files with each other and with the previous release", LONG, async (context) => {
+  const [lab, quorate, previous] = openReleases(context, "quorate", "previous");
+  const cluster = await V3Cluster.found(lab, [quorate, quorate, previous]);
+  await cluster.waitForVersion("3.5");
+  for (const from of [0, 1, 2]) {
+    const sender = cluster.at(from);
+    await call(sender, "kv/put", { key: btoa(sender.name), value: PAIR.value });
+    await cluster.sendSnapshot(sender, cluster.at((from + 1) % 3));
+    await sender.program.waitForOutput(/sent database snapshot.*"format":"sqlite"/);
+  }
+  expect(await waitForAgreement(cluster)).toContain(btoa(cluster.at(2).name));
+  const hashes = await Promise.all(
+    cluster.members.map((member) => call<{ hash: number }>(member, "maintenance/hashkv")),
+  );
+  expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
+});
 
 describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
   test("founds a cluster with quorate by token, and is safe from its v2 API", LONG, async (context) => {
