@@ -62,10 +62,12 @@ jobs:
     container: { image: "node:26-bookworm", options: --privileged --init }
     timeout-minutes: 20
     steps:
-      # The upgrade tests build the previous release from the history.
       - uses: actions/checkout@v5
-        with: { fetch-depth: 0 }
       - run: git config --global --add safe.directory '*'
+      # SeaweedFS comes from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
       - run: bash .ci/install --ci
       - run: npm ci
       - run: npm run test:${{ matrix.tier }}
+        env: { TEST_REQUIRE_PROGRAMS: "true" }

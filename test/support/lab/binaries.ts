@@ -17,7 +17,23 @@ export interface EtcdBinaries {
 /** Something that a test needs, or the reason why it is missing. */
 export type Found<T> =
   | { readonly type: "found"; readonly value: T }
-  | { readonly type: "missing"; readonly reason: string };
+  | {
+      readonly type: "missing";
+      readonly reason: string;
+      /** Whether CI may lack it too, because `.ci/install --ci` does not provide it. */
+      readonly isOptional?: true;
+    };
+
+/**
+ * Returns what a test needs. If that is missing, the test is skipped with the reason. `.ci/run` sets
+ * TEST_REQUIRE_PROGRAMS to fail the test instead, so that a broken installation cannot pass for a green run.
+ */
+export function requireFound<T>(context: { skip(reason: string): never }, found: Found<T>): T {
+  if (found.type === "found") return found.value;
+  if (process.env["TEST_REQUIRE_PROGRAMS"] === "true" && !found.isOptional)
+    throw new Error(`${found.reason}; TEST_REQUIRE_PROGRAMS forbids skipping this test, so run .ci/install`);
+  return context.skip(found.reason);
+}
 
 export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
@@ -76,11 +92,9 @@ export const etcdutl = findProgram("etcdutl", [join(CACHE, "etcd-3.5/root/usr/bi
 function findNewEtcd(minor: string, variable: string): Found<EtcdBinaries> {
   const path = process.env[variable] ?? process.env[`TEST_${variable}`] ?? join(CACHE, `etcd-${minor}/bin`);
   const folder = findProgram("etcd", [path]).type === "found" ? path : dirname(path);
-  return findEtcd(
-    minor,
-    [folder, ...SEARCH_FOLDERS],
-    `set ${variable} to its etcd binary, with etcdctl next to it`,
-  );
+  const hint = `set ${variable} to its etcd binary, with etcdctl next to it`;
+  const found = findEtcd(minor, [folder, ...SEARCH_FOLDERS], hint);
+  return found.type === "found" ? found : { ...found, isOptional: true };
 }
 export const etcd36 = findNewEtcd("3.6", "ETCD_36");
 export const etcd37 = findNewEtcd("3.7", "ETCD_37");
@@ -104,7 +118,7 @@ const PREVIOUS = findProgram("quorate", [join(CACHE, "previous-release/bin")]);
 export const previousNode: Found<EtcdBinaries> =
   quorateNode.type === "found" && PREVIOUS.type === "found"
     ? { type: "found", value: { ...quorateNode.value, version: "previous", etcd: PREVIOUS.value } }
-    : { type: "missing", reason: "run scripts/build-previous-release.sh" };
+    : { type: "missing", reason: "run scripts/build-previous-release.sh", isOptional: true };
 
 /** Every etcd version that the service is tested with. */
 export const ETCDS: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
-import type { Found } from "./binaries.ts";
+import { type Found, requireFound } from "./binaries.ts";
 import { observe } from "./eventually.ts";
 import { type Exit, LONG_WAIT_TIMEOUT_MS, Program, WAIT_TIMEOUT_MS } from "./program.ts";
 
@@ -107,14 +107,14 @@ export class Lab {
 }
 
 /**
- * Opens a lab that closes with the test. If `needed` is absent, the test is skipped with the reason. A failing test
- * prints the last output of the lab's programs.
+ * Opens a lab that closes with the test. If `needed` is absent, the test is skipped or fails: see `requireFound`.
+ * A failing test prints the last output of the lab's programs.
  */
 export function openLab<T>(context: TestContext, needed: Found<T>): readonly [lab: Lab, needed: T] {
-  if (needed.type === "missing") return context.skip(needed.reason);
+  const value = requireFound(context, needed);
   const lab = new Lab();
   context.onTestFailed(() => console.error(lab.formatTails()));
   // On a busy disk, deleting a clone with its node_modules can take longer than the usual limit for a hook.
   context.onTestFinished(() => lab.close(), LONG_WAIT_TIMEOUT_MS);
-  return [lab, needed.value];
+  return [lab, value];
 }

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readlinkSync } from "node:fs";
 import { delimiter } from "node:path";
-import type { Found } from "./binaries.ts";
+import { type Found, findProgram, requireBoth } from "./binaries.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
@@ -15,6 +15,8 @@ export const ADMIN_PATH = [process.env["PATH"], "/usr/local/sbin", "/usr/sbin", 
  * @param isolate The flags of `unshare` that create the hub.
  */
 export function probeMachines(isolate: readonly string[]): Found<undefined> {
+  const programs = requireBoth(findProgram("unshare"), requireBoth(findProgram("ip"), findProgram("nft")));
+  if (programs.type === "missing") return programs;
   const script = "ip link add name hub type bridge; ip link add type veth; nft add table ip cut";
   const tried = spawnSync("unshare", [...isolate, "sh", "-ec", script], {
     encoding: "utf8",
@@ -22,7 +24,11 @@ export function probeMachines(isolate: readonly string[]): Found<undefined> {
   });
   if (tried.status === 0) return { type: "found", value: undefined };
   const why = tried.error?.message ?? tried.stderr.trim();
-  return { type: "missing", reason: `namespaces with a bridge and nftables cannot be made here (${why})` };
+  return {
+    type: "missing",
+    reason: `namespaces with a bridge and nftables cannot be made here (${why})`,
+    isOptional: true,
+  };
 }
 
 /**

@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Found } from "./binaries.ts";
+import { type Found, findProgram, requireBoth } from "./binaries.ts";
 import type { Lab, Place } from "./lab.ts";
 
 /** Users other than root need a user namespace to create the other namespaces. */
@@ -21,11 +21,17 @@ echo the namespace is ready
 exec sleep infinity`;
 
 function probe(): Found<undefined> {
+  const programs = requireBoth(findProgram("unshare"), findProgram("ip"));
+  if (programs.type === "missing") return programs;
   const script = "ip link set lo up && mount --bind /etc/hosts /etc/hosts && test -e /etc/resolv.conf";
   const tried = spawnSync("unshare", [...UNSHARE, "sh", "-c", script], { encoding: "utf8" });
   if (tried.status === 0) return { type: "found", value: undefined };
   const why = tried.error?.message ?? tried.stderr.trim();
-  return { type: "missing", reason: `network and mount namespaces cannot be made here (${why})` };
+  return {
+    type: "missing",
+    reason: `network and mount namespaces cannot be made here (${why})`,
+    isOptional: true,
+  };
 }
 
 /** Whether this machine allows creating namespaces. */

@@ -37,12 +37,13 @@ const ISOLATE = `echo $$ > "$CGROUP/cgroup.procs" && exec unshare --cgroup --pid
 function findCgroup(): Found<string> {
   const nspawn = findProgram("systemd-nspawn");
   if (nspawn.type === "missing") return nspawn;
-  if (process.getuid?.() !== 0) return { type: "missing", reason: "only root can boot a server" };
-  if (!existsSync(DEBIAN)) return { type: "missing", reason: "run scripts/fetch-debian.sh" };
+  if (process.getuid?.() !== 0)
+    return { type: "missing", reason: "only root can boot a server", isOptional: true };
   const mount = /^\S+ (\S+) cgroup2 rw/m.exec(readFileSync("/proc/mounts", "utf8"))?.[1];
   const own = /^0::(.+)/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
   if (mount === undefined || own === undefined || spawnSync("unshare", ["--cgroup", "true"]).status !== 0)
-    return { type: "missing", reason: "control groups cannot be made here" };
+    return { type: "missing", reason: "control groups cannot be made here", isOptional: true };
+  if (!existsSync(DEBIAN)) return { type: "missing", reason: "run scripts/fetch-debian.sh" };
   return { type: "found", value: join(mount, own) };
 }
 

@@ -20,7 +20,7 @@ function probe(): Found<undefined> {
   });
   if (tried.status === 0) return { type: "found", value: undefined };
   const why = tried.error?.message ?? tried.stderr.trim();
-  return { type: "missing", reason: `file systems cannot be mounted here (${why})` };
+  return { type: "missing", reason: `file systems cannot be mounted here (${why})`, isOptional: true };
 }
 
 /** Whether this machine allows mounting such disks. */

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
-import { etcd34, etcd35, etcd36, etcd37, findProgram, requireBoth } from "./binaries.ts";
+import { etcd34, etcd35, etcd36, etcd37, findProgram, requireBoth, requireFound } from "./binaries.ts";
 import { PATIENT_VARIABLES } from "./etcd.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type Lab, openLab } from "./lab.ts";
@@ -50,21 +50,20 @@ type TypedListener = (command: string, printed: string) => void;
 export async function typeDocument(context: TestContext, markdown: string): Promise<Mismatch | undefined> {
   const [lab, [etcd]] = openLab(context, needed);
   if (/^\$ kube-apiserver /m.test(markdown)) {
-    if (kubernetes.type === "missing") return context.skip(kubernetes.reason);
-    symlinkSync(kubernetes.value.apiServer, join(lab.dir, "kube-apiserver"));
-    symlinkSync(kubernetes.value.kubectl, join(lab.dir, "kubectl"));
+    const { apiServer, kubectl } = requireFound(context, kubernetes);
+    symlinkSync(apiServer, join(lab.dir, "kube-apiserver"));
+    symlinkSync(kubectl, join(lab.dir, "kubectl"));
   }
   if (markdown.includes("etcd-3.5")) {
-    if (etcd35.type === "missing") return context.skip(etcd35.reason);
+    const program = requireFound(context, etcd35).etcd;
     // The program may be a script that finds its files next to itself, so a link would not work.
-    writeFileSync(join(lab.dir, "etcd-3.5"), `#!/bin/sh\nexec "${etcd35.value.etcd}" "$@"\n`, {
+    writeFileSync(join(lab.dir, "etcd-3.5"), `#!/bin/sh\nexec "${program}" "$@"\n`, {
       mode: 0o755,
     });
   }
   if (markdown.includes("./systemd-resolved")) {
     const resolved = findProgram("systemd-resolved", ["/lib/systemd", join(ROOT, ".cache")]);
-    if (resolved.type === "missing") return context.skip(resolved.reason);
-    symlinkSync(resolved.value, join(lab.dir, "systemd-resolved"));
+    symlinkSync(requireFound(context, resolved), join(lab.dir, "systemd-resolved"));
   }
   const addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });

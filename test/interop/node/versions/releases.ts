@@ -8,6 +8,7 @@ import {
   etcd37,
   previousNode,
   quorateNode,
+  requireFound,
 } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { MinorVersion } from "#wire/proto/etcd-version.ts";
@@ -31,10 +32,7 @@ export function openReleases<const T extends readonly Name[]>(
   ...names: T
 ): readonly [Lab, ...{ [K in keyof T]: EtcdBinaries }] {
   const [lab] = openLab(context, etcd36.type === "found" ? etcd36 : etcd37);
-  const programs = names.map((name) => {
-    const found = RELEASES[name];
-    return found.type === "found" ? found.value : context.skip(found.reason);
-  });
+  const programs = names.map((name) => requireFound(context, RELEASES[name]));
   return [lab, ...(programs as { [K in keyof T]: EtcdBinaries })];
 }
 
