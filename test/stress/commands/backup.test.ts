@@ -96,3 +96,15 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
     );
   }
 });
+
+test("the registry's backups are decrypted with a file that holds SERVER/TOKEN#SECRET, as in 0.4", async () => {
+  const folder = createTemporaryFolder();
+  const secret = "ab".repeat(32);
+  const format = createEncryptedFormat(new TokenKey(secret), "discovery");
+  const store = new BackupStore(await openDestination(folder), format);
+  await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
+  const secretFile = join(createTemporaryFolder(), "secret");
+  writeFileSync(secretFile, `https://discovery.example.com/${"0".repeat(48)}#${secret}\n`);
+  const { stdout } = await quorate(["registry", "backup", "--from", folder, "--secret-file", secretFile]);
+  expect(stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
+});
