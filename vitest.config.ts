@@ -10,7 +10,7 @@ const ISOLATED = "test/**/*.isolated.test.ts";
 /** These files replace a module, which requires Vite's loader. */
 const MOCKED = "test/**/*.mocked.test.ts";
 /** The quick tests in which members elect a leader in real time. */
-const CLUSTERS = ["test/main.test.ts", "test/node/member/{start,wall-clock}.test.ts"];
+const CLUSTERS = ["test/main.test.ts"];
 
 /**
  * These system tests install, build packages, run a browser or flood a server. That would starve another file's cluster
@@ -37,14 +37,17 @@ const BOTH_STORES = {
   interop: [
     "test/discovery/{service,v3}/**/*.test.ts",
     "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,new,pages,signed,status,token}.test.ts",
-    "test/discovery/http/console/console.test.ts",
     "test/discovery/access/access.test.ts",
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
-    "test/cli/commands/serve.test.ts",
+    "test/stress/discovery/{service/*,http/console/console}.test.ts",
+    "test/stress/commands/serve.test.ts",
     "test/interop/discovery/{conformance,token-bootstrap}.test.ts",
   ],
-  system: ["test/interop/discovery/**/{discovery-v3,lost-registry,secondaries,token-restart}.test.ts"],
+  system: [
+    "test/interop/discovery/**/{discovery-v3,secondaries,token-restart}.test.ts",
+    "test/system/interop/discovery/lost-registry.test.ts",
+  ],
 };
 
 const CORES = availableParallelism();
@@ -116,7 +119,7 @@ export default defineConfig({
       project("quick-clusters", clusters, CLUSTERS),
       project("quick-isolated", quick, [ISOLATED], { exclude: [NOT_QUICK], isolate: true }),
       project("quick-mocked", quick, [MOCKED], { exclude: [NOT_QUICK], isolate: true, experimental: {} }),
-      project("quick-sim", quick, ["test/sim/**/*.test.ts"], { isolate: true }),
+      project("quick-sim", quick, ["test/sim/**/*.test.ts"]),
       project("quick-unit", quick, ["test/**/*.test.ts"], {
         exclude: [NOT_QUICK, ISOLATED, MOCKED, ...CLUSTERS, "test/sim/**"],
       }),

@@ -24,13 +24,17 @@ const FLAGS = {
   },
 } as const;
 
-/** Tests that exercise a folder from outside, in addition to the folder of the same name in test/. */
+/** Tests that exercise a folder from outside, in addition to the folders of the same name in test/ and test/stress/. */
 const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "src/discovery/rules": [
     "test/discovery/http/{cluster-health,custom-keys,idempotency,signed,signed-only,status,token}.test.ts",
-    "test/discovery/service/{create-once,expiry,service,storage-limit}.test.ts",
+    "test/discovery/service/{create-once,expiry,service}.test.ts",
+    "test/stress/discovery/service/storage-limit.test.ts",
   ],
-  "src/discovery/access": ["test/discovery/http/{client-limit,long-poll,new}.test.ts"],
+  "src/discovery/access": [
+    "test/discovery/http/{long-poll,new}.test.ts",
+    "test/stress/discovery/http/client-limit.test.ts",
+  ],
   "src/discovery/service": [
     "test/discovery/access/access.test.ts",
     "test/discovery/http/{idempotency,long-poll,pages,signed,status,token}.test.ts",
@@ -120,7 +124,7 @@ function listDefaultTests(target: string): string[] {
   let mirror = target.replace(/^src/, "test");
   while (!existsSync(mirror)) mirror = dirname(mirror);
   const more = Object.entries(MORE_TESTS).filter(([folder]) => `${target}/`.startsWith(`${folder}/`));
-  return [mirror, ...more.flatMap(([, paths]) => paths)];
+  return [mirror, mirror.replace(/^test/, "test/stress"), ...more.flatMap(([, paths]) => paths)];
 }
 
 /** Lists the test files under these paths, except for those that need a process or a loader of their own. */

@@ -40,10 +40,12 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
+      # These tests of the stress tier depend most on the version of Node.
+      - run: npm test -- test/stress/{lib,wire,commands/serve,node/member}
 
   stress:
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5

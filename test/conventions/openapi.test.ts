@@ -1,4 +1,4 @@
-/** `/openapi.json` is valid and covers every route. test/discovery/http/openapi.test.ts compares it with real responses. */
+/** `/openapi.json` is valid and covers every route. test/stress/discovery/http/openapi.test.ts compares it with real responses. */
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
 import { OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";

@@ -6,62 +6,15 @@ import { createServer } from "node:net";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type DnsOptions, DnsServer } from "#discovery/dns/server.ts";
+import { DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { HostPort } from "#lib/host-port.ts";
-import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 import { getTokenDomain } from "../support/token-label.ts";
-import { decode, encodeQuery, isTruncated, readRcode, TcpClient, UdpClient } from "./support/ask.ts";
-
-const TOKEN = "0123456789abcdef0123456789abcdef";
-
-function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): DnsOptions {
-  return {
-    listen: [{ host: "127.0.0.1", port: 0 }],
-    zones: ["discovery.internal"],
-    allowedDomains: ["example.com"],
-    clientPort: 2379,
-    rateLimit: 0,
-    secondaries: [],
-    allowTransfer: [],
-    nameServers: [],
-    nameServerAddresses: [],
-    discovery: registry,
-    logger: silentLogger,
-    ...changed,
-  };
-}
-
-async function start(
-  changed: Partial<DnsOptions> = {},
-): Promise<{ registry: FakeDiscovery; dns: DnsServer; at: HostPort }> {
-  const registry = new FakeDiscovery();
-  registry.createExample(TOKEN, 3, "example.com");
-  const dns = await DnsServer.start(optionsFor(registry, changed));
-  onTestFinished(() => dns.close());
-  const at = dns.addresses[0] ?? { host: "", port: 0 };
-  return { registry, dns, at };
-}
-
-function udp(at: HostPort): UdpClient {
-  const client = new UdpClient(at);
-  onTestFinished(() => client.close());
-  return client;
-}
-
-async function tcp(at: HostPort): Promise<TcpClient> {
-  const client = await TcpClient.open(at);
-  onTestFinished(() => client.close());
-  return client;
-}
-
-const addressesIn = (message: Buffer | undefined): unknown[] =>
-  message === undefined
-    ? []
-    : (decode(message).answers ?? []).map((answer) => ("data" in answer ? answer.data : undefined));
+import { decode, encodeQuery, isTruncated, readRcode, TcpClient } from "./support/ask.ts";
+import { addressesIn, optionsFor, start, tcp, udp } from "./support/running-server.ts";
 
 test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) => {
   const { at, dns } = await start({ listen: [{ host, port: 0 }] });
@@ -257,40 +210,6 @@ describe("the DNS server fails to start", () => {
       '--listen-dns: "no-such-host.invalid" is neither an IP address nor a name',
     );
   });
-});
-
-test("the server keeps answering after random datagrams", async () => {
-  const { at } = await start();
-  const client = udp(at);
-  const valid = encodeQuery("infra0.example.com", "A", 0xbeef);
-  const mutated = fc
-    .tuple(
-      fc.constantFrom(valid, encodeQuery("example.com", "SOA"), encodeQuery("x.discovery.internal", "TXT")),
-      fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 6 }),
-      fc.nat(60),
-    )
-    .map(([base, changes, length]) => {
-      const message = Buffer.concat([base, Buffer.alloc(20)]).subarray(0, Math.max(length, 8));
-      for (const [place, byte] of changes) if (place < message.length) message[place] = byte;
-      return message;
-    });
-  const datagrams = fc.oneof(mutated, fc.uint8Array({ maxLength: 600 }));
-  const rounds = fc.array(datagrams, { minLength: 100, maxLength: 100 });
-  let sent = 0;
-  for (const round of fc.sample(rounds, 300)) {
-    for (const datagram of round) {
-      await client.send(datagram);
-      sent++;
-    }
-    await client.send(valid);
-    // Wait for the reply with our ID, because the mutated queries may also get replies.
-    for (
-      let answer = await client.next();
-      answer.readUInt16BE(0) !== 0xbeef || readRcode(answer) !== 0 || addressesIn(answer)[0] !== "10.0.1.10";
-    )
-      answer = await client.next();
-  }
-  expect(sent).toBe(30_000);
 });
 
 test("the server keeps answering after random bytes over TCP", async () => {

@@ -1,4 +1,4 @@
-/** The limits on incoming snapshots. snapshot-sender.test.ts covers the rest of the receiver. */
+/** The limits on incoming snapshots. test/stress/node/peer/snapshot-sender.test.ts covers the rest of the receiver. */
 import { createServer, request } from "node:http";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";

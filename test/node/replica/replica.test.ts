@@ -162,22 +162,6 @@ describe("a request", () => {
     expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
   });
 
-  test("is forwarded to the leader in bounded batches if many are waiting", () => {
-    const group = new Group();
-    group.runUntilReady();
-    const [follower] = group.followers;
-    if (follower === undefined) throw new Error("no follower");
-    const megabyte = "x".repeat(2 ** 20);
-    const tickets = Array.from({ length: 40 }, () =>
-      follower.replica.requests.proposeV2(put("/1/a", megabyte)),
-    );
-    const forwarded = follower.runTurn().filter(({ type }) => type === MessageType.prop);
-    expect(forwarded).toHaveLength(16);
-    for (const m of forwarded) group.leader.replica.step(m);
-    group.tick(5);
-    for (const ticket of tickets) expect(follower.outcomes.get(ticket)).toMatchObject({ type: "applied" });
-  });
-
   test("without a quorum times out with etcd's message after 5 s plus two election timeouts", () => {
     const group = new Group();
     group.runUntilReady();
@@ -195,28 +179,6 @@ describe("a request", () => {
     expect(leader.outcomes.has(ticket)).toBe(false);
     group.tick();
     expect(leader.outcomes.get(ticket)).toEqual(timedOut);
-  });
-
-  test("is replicated in bounded batches to a member that is far behind", () => {
-    const group = new Group();
-    const leader = group.runUntilReady();
-    const [slow] = group.followers;
-    if (slow === undefined) throw new Error("no follower");
-    slow.isUp = false;
-    const megabyte = "x".repeat(2 ** 20);
-    for (let at = 0; at < 40; at += 1) group.propose(leader, put("/1/a", megabyte));
-    slow.isUp = true;
-    let underWay = 0;
-    let most = 0;
-    group.loses = ({ type, to, from, entries }) => {
-      if (type === MessageType.app && to === slow.id) underWay += entries.length;
-      if (type === MessageType.appResp && from === slow.id) underWay = 0;
-      most = Math.max(most, underWay);
-      return false;
-    };
-    group.tick(5);
-    expect(slow.replica.applied).toBe(leader.replica.applied);
-    expect(most).toBeLessThanOrEqual(20);
   });
 
   test("that is too large for the log of an etcd 3.4 is rejected", () => {

@@ -4,12 +4,6 @@ import { runRegistrySeed } from "./run.ts";
 /** The stress tier runs enough seeds to cover every fault and state. */
 const SEEDS = 15;
 
-test("the registry simulation gives the same run for the same seed", async () => {
-  const { hash } = await runRegistrySeed(3);
-  expect((await runRegistrySeed(3, 10)).hash).toBe(hash);
-  expect((await runRegistrySeed(4)).hash).not.toBe(hash);
-});
-
 test(`${SEEDS} registry simulations have no violation`, async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { failure } = await runRegistrySeed(seed);

@@ -12,7 +12,7 @@ import { createSnapFolder, fill } from "#test/etcd/storage/support/files.ts";
 import { write } from "#test/etcd/storage/support/key-values.ts";
 import { findWindowViolation } from "#test/etcd/storage/support/window.ts";
 
-const PROGRAM = join(import.meta.dirname, "#test/etcd/storage/support/window-program.ts");
+const PROGRAM = join(import.meta.dirname, "../../etcd/storage/support/window-program.ts");
 const KILLS = 6;
 
 const open = (folder: string): Promise<SqliteBackend> =>

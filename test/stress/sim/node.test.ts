@@ -16,3 +16,14 @@ test(`${SEEDS} node simulations have no violation, and cover every fault and sta
   const counts = { ...report.faults.counts, ...report.states.counts };
   expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
 });
+
+test("the node simulation gives the same run for the same seed", () => {
+  for (const seed of [3, 77_777]) {
+    const once = runNodeSeed(seed);
+    const again = runNodeSeed(seed, 10);
+    expect(again.hash).toBe(once.hash);
+    expect(again.steps).toBe(once.steps);
+    expect(again.lines.length).toBeGreaterThan(0);
+  }
+  expect(runNodeSeed(1).hash).not.toBe(runNodeSeed(2).hash);
+});

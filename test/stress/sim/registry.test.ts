@@ -18,3 +18,9 @@ test(`${SEEDS} registry simulations have no violation, and cover every fault and
   const counts = { ...report.faults.counts, ...report.states.counts };
   expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
 });
+
+test("the registry simulation gives the same run for the same seed", async () => {
+  const { hash } = await runRegistrySeed(3);
+  expect((await runRegistrySeed(3, 10)).hash).toBe(hash);
+  expect((await runRegistrySeed(4)).hash).not.toBe(hash);
+});

@@ -1,5 +1,5 @@
 /**
- * Everything that writes a file which must survive a power cut. The quick tier runs these tests on a model of a disk,
+ * Everything that writes a file which must survive a power cut. The stress tier runs these tests on a model of a disk,
  * and the system tier on ext4.
  */
 import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The requests that a bucket gets. test/interop/agent/backups.test.ts sends them to a real server. */
+/** The requests that a bucket gets. test/system/interop/agent/backups.test.ts sends them to a real server. */
 import { createHash } from "node:crypto";
 import { S3Client } from "@aws-sdk/client-s3";
 import { expect, test, vi } from "vitest";

@@ -5,39 +5,16 @@
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import type { WatchBatch } from "#etcd/state/mvcc/watch-event.ts";
-import type { WatchOptions } from "#etcd/state/mvcc/watch-group.ts";
-import { FLUSH_BYTES, type Watch, WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
+import { FLUSH_BYTES } from "#etcd/state/mvcc/watch-hub.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { buildDelete, buildPut, buildTxn, deleteOp, putOp } from "./support/requests.ts";
+import { WatchLab } from "./support/watch-lab.ts";
 import { Watcher } from "./support/watcher.ts";
-
-class Lab {
-  readonly backend = new MemoryBackend();
-  readonly space = runToEnd(KeySpace.openInSteps(this.backend, new PlainLeases(new Set())));
-  readonly hub = new WatchHub(this.space);
-
-  watch(watcher: Watcher, key: string, more: Partial<WatchOptions> = {}): Watch {
-    const options = { rangeEnd: "", startRevision: 0, noPut: false, noDelete: false, prevKv: false, ...more };
-    return this.hub.watch({ ...options, key }, watcher);
-  }
-
-  put(key: string, value = ""): void {
-    this.space.put(buildPut(key, value));
-  }
-
-  /** Catches all watches up, and returns the number of slices that this took. */
-  catchUp(): number {
-    let slices = 1;
-    while (runToEnd(this.hub.catchUp())) slices += 1;
-    return slices;
-  }
-}
 
 describe("a watch", () => {
   test("receives its key's new puts and deletes when the hub is flushed", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     lab.put("a", "0");
     const watch = lab.watch(watcher, "a");
@@ -53,7 +30,7 @@ describe("a watch", () => {
   });
 
   test("with prevKv receives the previous value, if there was one", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     lab.watch(watcher, "a", { rangeEnd: "\0", prevKv: true });
     lab.put("a", "1");
@@ -70,7 +47,7 @@ describe("a watch", () => {
   });
 
   test("with prevKv gets no previous value from compacted history", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
@@ -80,7 +57,7 @@ describe("a watch", () => {
   });
 
   test("with noPut or noDelete receives neither the filtered events nor an empty batch", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const puts = new Watcher();
     const deletes = new Watcher();
     lab.watch(puts, "a", { noDelete: true });
@@ -94,7 +71,7 @@ describe("a watch", () => {
   });
 
   test("receives a transaction's changes together and in order", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     lab.put("c");
     lab.watch(watcher, "a", { rangeEnd: "d" });
@@ -104,7 +81,7 @@ describe("a watch", () => {
   });
 
   test("receives no events before its start revision", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watch = lab.watch(watcher, "a", { startRevision: 4 });
     expect(watch.isSynced).toBe(true);
@@ -114,7 +91,7 @@ describe("a watch", () => {
   });
 
   test("receives no events from before its creation, even unflushed ones", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const first = new Watcher();
     const second = new Watcher();
     lab.watch(first, "a");
@@ -126,7 +103,7 @@ describe("a watch", () => {
   });
 
   test("shares one batch with a thousand other watches on the same key", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const batches = new Set<WatchBatch>();
     let count = 0;
     for (let at = 0; at < 1000; at += 1) {
@@ -145,7 +122,7 @@ describe("a watch", () => {
 
 describe("a watch receiver that is not ready", () => {
   test("receives everything later, from the history", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     lab.put("a", "1");
@@ -170,7 +147,7 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("gets a batch only once it has room for the batch's size", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     let room = 100;
     const watcher = Object.assign(new Watcher(), { hasRoomFor: (bytes: number) => bytes <= room });
     lab.watch(watcher, "a");
@@ -188,7 +165,7 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("stays synced while no event matches its watch", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
@@ -198,7 +175,7 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("learns of a compaction when it is ready again", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watch = lab.watch(watcher, "a");
     watcher.isReady = false;
@@ -217,7 +194,7 @@ describe("a watch receiver that is not ready", () => {
   });
 
   test("misses no event if it fills up in the middle of a flush or a slice", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const fillUp = (): void => {
@@ -240,7 +217,7 @@ describe("a watch receiver that is not ready", () => {
 
 describe("catching up from history", () => {
   test("takes over when a flush has sent enough, and then serves one watch of a long event per step", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watches = Array.from({ length: 12 }, () => lab.watch(watcher, "a"));
     lab.put("a", "x".repeat(FLUSH_BYTES / 8));
@@ -256,32 +233,8 @@ describe("catching up from history", () => {
     expect(watches.map((watch) => watcher.getLines(watch).length)).toEqual(watches.map(() => 2));
   });
 
-  test("takes over from many overlapping ranges while a long revision is applied, and serves some at a time", () => {
-    const lab = new Lab();
-    const watcher = new Watcher();
-    for (let at = 0; at < 2500; at += 1) lab.put(`k${at}`);
-    const sizes = new Map<Watch, number[]>();
-    watcher.onBatch = (watch, { events }) =>
-      void sizes.set(watch, [...(sizes.get(watch) ?? []), events.length]);
-    const future = lab.watch(watcher, "a", { rangeEnd: "z", startRevision: lab.space.revision + 3 });
-    const watches = Array.from({ length: 500 }, (_, at) => lab.watch(watcher, `a${at}`, { rangeEnd: "z" }));
-    lab.put("b");
-    lab.space.deleteRange(buildDelete("k", "l"));
-    expect(lab.hub.pendingCount).toBe(0);
-    lab.hub.flush();
-    while (sizes.size === 0) runToEnd(lab.hub.catchUp());
-    expect(sizes.size).toBeLessThan(500);
-    lab.catchUp();
-    lab.put("c");
-    lab.hub.flush();
-    expect([future, ...watches].map((watch) => sizes.get(watch))).toEqual([
-      [1],
-      ...watches.map(() => [2501, 1]),
-    ]);
-  });
-
   test("reads one long revision in steps, and sends none of it if a compaction comes between them", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     for (let at = 0; at < 1000; at += 1) lab.put(`k${at}`);
     lab.space.deleteRange(buildDelete("k", "l"));
@@ -297,7 +250,7 @@ describe("catching up from history", () => {
   });
 
   test("proceeds in slices, and watches take turns", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const slow = new Watcher();
     const near = new Watcher();
     for (let at = 0; at < 5000; at += 1) lab.put("a", String(at));
@@ -315,7 +268,7 @@ describe("catching up from history", () => {
   });
 
   test("reads one slice for all watches at nearby revisions", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     for (let at = 0; at < 900; at += 1) lab.put("a", String(at));
     const watchers = Array.from({ length: 100 }, () => new Watcher());
     const watches = watchers.map((watcher, at) => lab.watch(watcher, "a", { startRevision: 2 + at }));
@@ -326,7 +279,7 @@ describe("catching up from history", () => {
   });
 
   test("a slice is bounded by the bytes that it reads", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     for (let at = 0; at < 10; at += 1) lab.put("a", "x".repeat(400_000));
     lab.watch(watcher, "a", { startRevision: 2 });
@@ -335,7 +288,7 @@ describe("catching up from history", () => {
   });
 
   test("takes several slices if too many watches are behind for one", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     lab.put("a", "1");
     const watchers = Array.from({ length: 1200 }, () => new Watcher());
     for (const watcher of watchers) lab.watch(watcher, "a", { startRevision: 2 });
@@ -344,7 +297,7 @@ describe("catching up from history", () => {
   });
 
   test("reaches a watch that is queued behind a whole slice of blocked ones", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const blocked = new Watcher();
     const ready = new Watcher();
     lab.put("a", "1");
@@ -356,7 +309,7 @@ describe("catching up from history", () => {
   });
 
   test("shares one batch among the watches of the same range", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const batches = new Set<WatchBatch>();
     watcher.onBatch = (_watch, batch) => void batches.add(batch);
@@ -367,7 +320,7 @@ describe("catching up from history", () => {
   });
 
   test("a start before the compact revision fails, and a start at it succeeds", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     for (const value of ["1", "2", "3"]) lab.put("a", value);
     lab.space.compact(3);
@@ -382,7 +335,7 @@ describe("catching up from history", () => {
 
 describe("a watch that is cancelled", () => {
   test("during a delivery to another watch, receives nothing more", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     const watches = [lab.watch(watcher, "a"), lab.watch(watcher, "a")];
     const old = [
@@ -404,7 +357,7 @@ describe("a watch that is cancelled", () => {
   });
 
   test("is removed whether it is synced, blocked or catching up", () => {
-    const lab = new Lab();
+    const lab = new WatchLab();
     const watcher = new Watcher();
     lab.put("a");
     const synced = lab.watch(watcher, "a");
@@ -421,7 +374,7 @@ describe("a watch that is cancelled", () => {
 });
 
 test("a watch created during a delivery receives the later events", () => {
-  const lab = new Lab();
+  const lab = new WatchLab();
   const watcher = new Watcher();
   const late = new Watcher();
   lab.watch(watcher, "a");
@@ -437,7 +390,7 @@ test("a watch created during a delivery receives the later events", () => {
 });
 
 test("when a snapshot replaces the keyspace, its newer events are delivered", () => {
-  const lab = new Lab();
+  const lab = new WatchLab();
   const watcher = new Watcher();
   const watch = lab.watch(watcher, "a", { rangeEnd: "\0" });
   const future = lab.watch(watcher, "a", { startRevision: 9 });
@@ -454,7 +407,7 @@ test("when a snapshot replaces the keyspace, its newer events are delivered", ()
 });
 
 test("the count of pending events has each unflushed event once for each watch", () => {
-  const lab = new Lab();
+  const lab = new WatchLab();
   const watcher = new Watcher();
   for (const key of ["a", "a", "a", "b"]) lab.watch(watcher, key);
   for (const key of ["a", "a", "b", "c"]) lab.put(key);

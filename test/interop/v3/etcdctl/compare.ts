@@ -1,7 +1,7 @@
 /**
  * Runs the etcdctl scripts in `scripts` with one version of etcdctl, against a real etcd of that version and against
  * quorate. The output must be the same, except for IDs, times, ports and sizes. The tests for etcd 3.5 are in
- * `test/interop/ctl/ctl.test.ts`, which needs the same transcripts.
+ * `test/system/interop/ctl/ctl.test.ts`, which needs the same transcripts.
  */
 import { expect, test } from "vitest";
 import { type EtcdBinaries, type Found, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";

@@ -1,0 +1,20 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+
+const load = (file: string): string =>
+  `await import(${JSON.stringify(join(import.meta.dirname, "../../../src", file))})`;
+
+/** Returns the costly parts of Node that this code loads. */
+function costlyModules(code: string): readonly string[] {
+  const report = `${code}; process.stdout.write(process.moduleLoadList.join("\\n"))`;
+  const flags = ["--disable-warning=ExperimentalWarning", "--input-type=module", "--eval", report];
+  return execFileSync(process.execPath, flags, { encoding: "utf8" }).match(/undici$|(?<= )tls$/gm) ?? [];
+}
+
+test("the node does not load undici, and ctl loads neither undici nor node:tls", () => {
+  expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
+  // The Prometheus client's entry point loads node:tls.
+  expect(costlyModules(load("node/start.ts"))).not.toContain("undici");
+  expect(costlyModules(load("tools/ctl/ctl.ts"))).toEqual([]);
+});
