@@ -62,7 +62,7 @@ async function record(lab: Lab): Promise<Recording> {
   await sleep(GLANCE_MS);
 
   const beforeKill = up.mark();
-  const [killed] = (await type("bin/quorate up --kill leader")).split(" ");
+  const [killed] = (await type("bin/quorate up kill leader")).split(" ");
   await up.waitForOutput(new RegExp(`Leader: (?!${killed})`), beforeKill);
   await sleep(READ_MS);
   await type("bin/quorate ctl get greeting");
@@ -70,7 +70,7 @@ async function record(lab: Lab): Promise<Recording> {
   await sleep(GLANCE_MS);
 
   const beforeStart = up.mark();
-  await type(`bin/quorate up --start ${killed}`);
+  await type(`bin/quorate up start ${killed}`);
   await up.waitForOutput(new RegExp(`${killed} +follower`), beforeStart);
   await sleep(READ_MS);
 

@@ -8,6 +8,7 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { formatManual, type Manual, type ManualEntry } from "./support/manual.ts";
+import { checkSpelling } from "./support/old-spellings.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type CommandLoaders = Readonly<Record<string, ManualEntry<Command>>>;
@@ -16,7 +17,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   up: {
     group: "Start here",
     summary: "run a local cluster for development",
-    load: async () => (await import("./commands/up.ts")).up,
+    load: async () => (await import("./commands/up/up.ts")).up,
   },
   serve: {
     group: "Start here",
@@ -42,6 +43,11 @@ export const CLI_COMMANDS: CommandLoaders = {
     group: "Run a cluster",
     summary: "remove a member before its machine stops",
     load: async () => (await import("./commands/leave.ts")).leave,
+  },
+  resize: {
+    group: "Run a cluster",
+    summary: "grow or shrink a running cluster",
+    load: async () => (await import("./commands/resize.ts")).resize,
   },
   adopt: {
     group: "Run a cluster",
@@ -95,7 +101,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   },
   token: {
     group: "Operate the discovery service",
-    summary: "list, inspect, extend, resize and delete discovery tokens",
+    summary: "list, inspect, extend and delete discovery tokens",
     load: async () => (await import("./commands/token/token.ts")).token,
   },
   registry: {
@@ -184,6 +190,7 @@ export async function runCli(
       return found === undefined ? 1 : 0;
     }
     checkCommandNotRemoved(`quorate ${name}`);
+    checkSpelling(words);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).createUnknownCommandError(

@@ -11,7 +11,6 @@ import { loadAllManuals } from "./support/all-manuals.ts";
 
 /** The variables that several commands describe in different words, and the one thing that each means. */
 const MEANINGS = {
-  QUORATE_BACKUP_TO: "where the backups are kept",
   QUORATE_DATA_DIR: "the directory of the service's registry",
   QUORATE_DISCOVERY: "the cluster's discovery URL",
   QUORATE_DOMAIN: "a token's own domain",

@@ -30,7 +30,8 @@ function parse(words: readonly string[]): string {
   const ctl = first === "ctl" ? findCommand(CTL_ROOT, GLOBAL_FLAGS, words.slice(1)) : undefined;
   const name = ["quorate", first, ...(ctl?.words ?? (isNested ? [second] : []))].join(" ");
   const { flags, subcommands } = must(manuals.get(name), () => `${name} is no command`);
-  expect(subcommands).toBeUndefined();
+  // Of the commands that have subcommands, only `up` also runs by itself.
+  if (name !== "quorate up") expect(subcommands).toBeUndefined();
   const rest = words.slice(isNested ? 2 : 1);
   const readNode = (argv: readonly string[]): unknown => readNodeConfig(argv, {}, createLogger("fatal"));
   if (ctl !== undefined) readFlags(mergeFlagGroups(flags), ctl.rest);
@@ -82,6 +83,22 @@ test("node --help has only the flags that start a member, and --help=all has eve
   const missing = Object.keys(NODE_FLAGS).filter((name) => !all.includes(`\n  --${name}`));
   expect(missing).toEqual([]);
   expect(all.split("\nAccepted without effect:\n")[0]).not.toContain(". No effect");
+});
+
+test.each([
+  ["serve", "listen-http"],
+  ["join", "join-url"],
+])("help %s lists a few common flags first, and every flag once", async (name, first) => {
+  const help = await captureOutput(`help ${name}`);
+  const listFlags = (text = ""): string[] => text.match(/(?<=^ {2}--)[\w-]+(?= \S+$|$)/gm) ?? [];
+  const common = listFlags(/\nCommon flags:\n(.*?)\n\n/s.exec(help)?.[1]);
+  expect(common[0]).toBe(first);
+  expect(common.length).toBeLessThan(8);
+  const all = listFlags(help);
+  expect(all.slice(0, common.length)).toEqual(common);
+  const declared = Object.keys(mergeFlagGroups(manuals.get(`quorate ${name}`)?.flags ?? {}));
+  expect(all.toSorted()).toEqual(declared.toSorted());
+  expect(help).not.toMatch(/^\S.*:\n\n/m);
 });
 
 test("token create is another name of new", async () => {

@@ -43,18 +43,11 @@ test.for(damageJoinUrl(joinUrl))(
     const folder = createTemporaryFolder();
     const message = `the join URL is damaged: ${damage}`;
     expect(
-      await runFailing("join", `--discovery=${text}`, "--", "true", `--data-dir=${folder}/data`),
+      await runFailing("join", `--join-url=${text}`, "--", "true", `--data-dir=${folder}/data`),
     ).toContain(message);
     expect(readdirSync(folder)).toEqual([]);
     vi.stubEnv("QUORATE_JOIN_URL", text);
-    for (const line of [
-      "status",
-      "recover",
-      "leave --name=a",
-      "token resize 3",
-      "token delete --yes",
-      "ctl get a",
-    ])
+    for (const line of ["status", "recover", "leave --name=a", "resize 3", "token delete --yes", "ctl get a"])
       expect(await runFailing(...line.split(" "))).toContain(message);
     await runFailing("status", text);
   },
@@ -71,9 +64,9 @@ test.for([
   expect(await runFailing(...line.split(" "), joinUrl)).toContain("must not be set to a join URL");
 });
 
-test("an empty --discovery does not fall back to the cluster of the environment", async () => {
+test("an empty --join-url does not fall back to the cluster of the environment", async () => {
   vi.stubEnv("QUORATE_JOIN_URL", joinUrl);
-  expect(await runFailing("restore", "--discovery", "", "--time=latest", "--yes")).toContain("it is empty");
+  expect(await runFailing("restore", "--join-url", "", "--time=latest", "--yes")).toContain("it is empty");
 });
 
 test("token delete only names a token that it has found in the environment", async () => {
@@ -84,7 +77,7 @@ test("token delete only names a token that it has found in the environment", asy
 });
 
 test.for([
-  [["--discovery", url], /page was given in place of the join URL/],
+  [["--join-url", url], /page was given in place of the join URL/],
   [["--secret-file", "/nonexistent"], /cannot read --secret-file/],
   [["--secret-file", "/dev/null"], /it is empty/],
   [["--secret-file", secret], /instead of the name of a file/],
@@ -98,9 +91,9 @@ test.for([
 });
 
 test("a join URL that is given to another of etcd's flags goes neither to etcd nor to a server", async () => {
-  expect(await runFailing("join", "--discovery", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
+  expect(await runFailing("join", "--join-url", joinUrl, "--", "true", joinUrl)).toContain("etcd would log");
   vi.stubEnv("ETCD_NAME", secret);
-  expect(await runFailing("join", "--discovery", joinUrl, "--", "true")).toContain("which is in --name");
+  expect(await runFailing("join", "--join-url", joinUrl, "--", "true")).toContain("which is in --name");
   const v3 = [`--discovery-token=${joinUrl}`, "--discovery-endpoints=http://127.0.0.1:1"];
   expect(await runFailing("node", ...v3)).toContain("must not be set to a join URL");
 });

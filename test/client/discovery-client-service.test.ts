@@ -157,7 +157,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   const readCluster = () => Promise.resolve({ clusterId: "c1", members, isLeader: true });
   await reportCluster({ token, readCluster, memory: openReportMemory(token.key.token), date: Date.now });
   await expect(client.resize(bare, 3)).rejects.toMatchObject({ code: "bad_secret" });
-  await expect(client.resize(url, 1)).rejects.toThrow("quorate token resize");
+  await expect(client.resize(url, 1)).rejects.toThrow("quorate resize");
   expect(await client.resize(url, 5)).toEqual({ size: 5, missing: 3 });
   expect(await admin.show(url)).toMatchObject({ size: 5, label: "a", client_port: 4001 });
   await expect(client.resize((await admin.create({ size: 1 })).url, 3)).rejects.toThrow("quorate adopt");

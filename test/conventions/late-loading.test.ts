@@ -4,12 +4,12 @@ import { findMatchingLines, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
-  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/token\/)/;
+  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|resize\.ts))/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
   "src/cli/commands/join.ts",
-  "src/cli/commands/up.ts",
+  "src/cli/commands/up/up.ts",
   "src/agent/api/port-tls.ts",
   "src/cli/run.ts",
   "src/discovery/registry/sqlite/migrations.ts",

@@ -43,16 +43,14 @@ test("keys, join URLs, certificates, snapshots and backups survive a power cut",
   await runAndCut("new 2> disk/printed-owner.key");
   await runAndCut("new --signed > disk/join-url");
   const joinUrl = await service.newSignedToken();
-  await runAndCut(
-    `credentials --discovery ${joinUrl} --wait 0s --name app --dir disk/app/tls > disk/app.env`,
-  );
+  await runAndCut(`credentials --join-url ${joinUrl} --wait 0s --name app --dir disk/app/tls > disk/app.env`);
   await runAndCut("pki init --dir disk/pki");
   await runAndCut("pki client --dir disk/pki --name app");
   await runAndCut("pki renew --dir disk/pki disk/pki/app-client.pem");
   await runAndCut("pki revoke --dir disk/pki disk/pki/app-client.pem");
   await runAndCut("registry backup --data-dir registry disk/registry.db");
   await runAndCut("registry backup --data-dir registry --to disk/backups/registry");
-  await runAndCut("registry backup --from disk/backups/registry disk/fetched.db");
+  await runAndCut("registry backup --backup-from disk/backups/registry disk/fetched.db");
   await runAndCut("registry copy --from disk/fetched.db --to disk/copies/registry");
   await runAndCut(`ctl --endpoints ${member.clientUrl} snapshot save disk/snapshot.db`);
   await runAndCut("ctl snapshot restore disk/snapshot.db --data-dir disk/restored/data");

@@ -69,7 +69,7 @@ async function openSite(context: TestContext, size: number, found = etcd35) {
       const state = await service.curl(`${toPageUrl(token.QUORATE_JOIN_URL)}?signed`);
       return "report" in JSON.parse(state) || undefined;
     });
-    await lab.ok(QUORATE, ["token", "resize", "2"], { place, env: token });
+    await lab.ok(QUORATE, ["resize", "2"], { place, env: token });
   };
   return { lab, etcd, place, service, token, start, operate, startFirst };
 }
@@ -191,7 +191,7 @@ test.for(ADOPTED)(
     const adopt = ["adopt", `--server=${service.url}`, "--endpoints=https://10.9.0.1:2379"];
     const output = await lab.ok(QUORATE, adopt, { place, env });
     token.QUORATE_JOIN_URL = /^quorate\+http:\S+$/m.exec(output)?.[0] ?? "";
-    await lab.ok(QUORATE, ["token", "resize", "2"], { place, env: { ...env, ...token } });
+    await lab.ok(QUORATE, ["resize", "2"], { place, env: { ...env, ...token } });
 
     if (isMutual) {
       await expectExit(start(2), /m1 uses mutual TLS with an operator's CA.*--peer-trusted-ca-file/s);

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/orphan.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { PASS_TRIAL } from "../interop/agent/under-join.ts";
+import { chooseUrlFlag, PASS_TRIAL } from "../interop/agent/under-join.ts";
 import { type EtcdBinaries, etcd34, etcd35, QUORATE, requireBoth } from "../support/lab/binaries.ts";
 import { makeAuthority } from "../support/lab/certificates.ts";
 import {
@@ -34,7 +34,7 @@ function wrapInJoin(etcd: EtcdBinaries, url: string, ...flags: string[]): EtcdBi
   return {
     ...etcd,
     etcd: QUORATE,
-    command: ["join", "--discovery", url, "--replace-after=1s", ...flags, "--", etcd.etcd],
+    command: ["join", chooseUrlFlag(url), url, "--replace-after=1s", ...flags, "--", etcd.etcd],
   };
 }
 

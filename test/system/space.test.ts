@@ -144,7 +144,7 @@ test.for([
     for (let count = 0; count < 30; count++) await cluster.etcdctl(a, "put", "large", VALUE);
     await cluster.etcdctl(a, "compaction", "--physical", "31");
     await cluster.etcdctl(a, "defrag", "--cluster");
-    expect(await cluster.operate("token", "resize", "3")).toMatchObject({ code: 0 });
+    expect(await cluster.operate("resize", "3")).toMatchObject({ code: 0 });
 
     const c = cluster.start("c", { etcdFlags: [QUOTA] });
     // Every one of these writes must succeed.

@@ -37,8 +37,8 @@ test("the sockets of the cluster, the agent and the registry work under a TMPDIR
   const script = [
     '"$Q" registry backup --data-dir "$QUORATEUP_DIR/discovery" copy.db',
     'test -S "$QUORATEUP_DIR/infra1/agent/agent.sock"',
-    '"$Q" up --kill infra1',
-    'QUORATEUP_DIR= "$Q" up --start infra1',
+    '"$Q" up kill infra1',
+    'QUORATEUP_DIR= "$Q" up start infra1',
   ].join(" && ");
   const env = { TMPDIR: folder, Q: QUORATE };
   expect(await lab.ok(QUORATE, [...UP, "--signed", "--exec", script], { env })).toMatch(

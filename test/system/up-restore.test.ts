@@ -199,11 +199,11 @@ test.for([
 });
 
 test.for([
-  ["--restore=latest --backup-to=backups --signed", "--restore and --signed cannot be used together"],
-  ["--restore=latest --backup-to=backups --data-dir=kept", "set TMPDIR"],
-  ["--restore=yesterday --backup-to=backups", 'invalid --restore "yesterday"'],
-  ["--restore=latest", "--restore needs --backup-to"],
-  ["--signed --backup-to=backups", "--backup-to needs --restore"],
+  ["--restore=latest --backup-from=backups --signed", "--restore and --signed cannot be used together"],
+  ["--restore=latest --backup-from=backups --data-dir=kept", "set TMPDIR"],
+  ["--restore=yesterday --backup-from=backups", 'invalid --restore "yesterday"'],
+  ["--restore=latest", "--restore needs --backup-from"],
+  ["--signed --backup-from=backups", "--backup-from needs --restore"],
 ] as const)("up %s is rejected", async ([flags, message], context) => {
   const [lab] = openLab(context, quorateNode);
   const { code, output } = await lab.run(QUORATE, ["up", ...flags.split(" ")]);

@@ -143,10 +143,11 @@ test("one key destroys a machine, a blank one replaces it, and the cluster resum
   expect(await readId()).toMatch(new RegExp(`^(?!${oldId})[0-9a-f]+$`));
   expect(await shell.run("bin/quorate status")).toMatch(/infra1[^]*infra2[^]*infra3/);
 
-  expect(await shell.run("bin/quorate up --kill infra1")).toBe("infra1 killed");
+  expect(await shell.run("QUORATE_JOIN_URL= bin/quorate status")).toMatch(/^Cluster \w+ is \w+\.$/m);
+  expect(await shell.run("bin/quorate up kill infra1")).toBe("infra1 killed");
   press("3");
   await terminal.waitForOutput(/cannot destroy infra3: .* the quorum is 2/);
-  expect(await shell.run("bin/quorate up --start infra1")).toBe("infra1 started");
+  expect(await shell.run("bin/quorate up start infra1")).toBe("infra1 started");
 
   // Stop in the middle of a replacement, which the next run completes.
   await shell.run("until bin/quorate ctl endpoint health; do sleep 1; done");
@@ -198,7 +199,7 @@ test.for([
     ${etcdctl} user add root:password
     ${etcdctl} auth enable
     echo enabled
-    ${QUORATE} up --destroy leader
+    ${QUORATE} up destroy leader
     ${etcdctl} get greeting`;
     const up = lab.start(
       "quorate up",
@@ -235,7 +236,7 @@ test("up --signed quotes a member that fails to restart, instead of waiting for 
 test("up without --signed also hides a production cluster from --exec, and destroys no machine", async (context) => {
   const [lab] = openLab(context, ANY_SYSTEM);
   const place = await logIn(context, lab);
-  const script = `env | grep -e production.invalid -e ^QUORATE_JOIN_URL; ${QUORATE} up --destroy infra1`;
+  const script = `env | grep -e production.invalid -e ^QUORATE_JOIN_URL; ${QUORATE} up destroy infra1`;
   const { output } = await lab.run(
     QUORATE,
     ["up", "--size=1", "--port=0", "--exec", `exec 2>&1; ${script}`],

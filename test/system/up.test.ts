@@ -92,8 +92,8 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   const [, next] = await up.waitForOutput(/Leader: (infra\d)/, up.output.indexOf(`${killed} exited`));
   expect(next).not.toBe(killed);
 
-  expect(await shell.run(`bin/quorate up --start ${killed}`)).toBe(`${killed} started`);
-  expect(await shell.run(`bin/quorate up --pause ${next}; bin/quorate up --pause ${next}`)).toBe(
+  expect(await shell.run(`bin/quorate up start ${killed}`)).toBe(`${killed} started`);
+  expect(await shell.run(`bin/quorate up pause ${next}; bin/quorate up pause ${next}`)).toBe(
     `${next} paused\nquorate: ${next} is paused: nothing to pause`,
   );
   expect(await shell.run("bin/quorate up")).toBe(
@@ -150,9 +150,9 @@ test("up runs a real etcd as a member, and shows the last log lines of one that 
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
   const putV2 = ["-sS", "127.0.0.1:2379/v2/keys/message", "-XPUT", "-d", "value=hello"];
   expect(await lab.ok("curl", putV2, { place })).toContain('"value":"hello"');
-  const control = ["up", "--data-dir", join(lab.dir, "quorate-up")];
-  expect(await lab.ok(QUORATE, [...control, "--kill=leader"])).toBe("infra1 killed");
-  expect(await lab.ok(QUORATE, [...control, "--start=infra1"])).toBe("infra1 started");
+  const control = ["--data-dir", join(lab.dir, "quorate-up")];
+  expect(await lab.ok(QUORATE, ["up", "kill", "leader", ...control])).toBe("infra1 killed");
+  expect(await lab.ok(QUORATE, ["up", "start", "infra1", ...control])).toBe("infra1 started");
   expect(await lab.ok(etcd.etcdctl, endpoint, { place, env: { ETCDCTL_API: "3" } })).toBe("OK");
 });
 

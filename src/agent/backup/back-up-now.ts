@@ -1,4 +1,4 @@
-/** Carries out `quorate backup --now`: every destination that the members use gets one new backup. */
+/** Carries out `quorate backup now`: every destination that the members use gets one new backup. */
 import { EnvironmentError, isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import type { AgentNetwork } from "../machine.ts";
 import type { CollectedBackups } from "../rules/backups/summarize-backups.ts";

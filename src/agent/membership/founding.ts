@@ -331,7 +331,7 @@ export class Founding {
     return new RefusedError(
       "founding_ended",
       `${outside}, and only ${count}; for a new cluster, get a new join URL with \`quorate new --signed\`; ` +
-        "if the cluster runs, report it with `quorate adopt --discovery JOIN_URL --endpoints …`; " +
+        "if the cluster runs, report it with `quorate adopt --join-url JOIN_URL --endpoints …`; " +
         "if it is down, add --join-only here, and run `quorate recover`",
     );
   }
@@ -350,7 +350,7 @@ function toWaitReason(error: unknown): string {
   if (!hasCode(error, "token_unknown") && !hasCode(error, "key_required")) throw error;
   // For an unknown token, the service's own message already includes the advice below.
   if (hasCode(error, "token_unknown")) return getErrorMessage(error);
-  return `${getErrorMessage(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --discovery JOIN_URL\` does so at once`;
+  return `${getErrorMessage(error)}; a running cluster brings its token back with its next report, and \`quorate adopt --join-url JOIN_URL\` does so at once`;
 }
 
 /** @throws RefusedError if the other founder has this machine's name or one of its peer URLs. */

@@ -25,7 +25,7 @@ const AGREEMENT = { pauseMs: 200, limitMs: 10_000 };
 const CONFIRM_MS = 3000;
 export const AS_PROXY = "--proxy is set, so this machine forwards requests to the reported members";
 const IF_FULL =
-  "to wait until a member needs replacing, set --discovery-fallback wait; to add a member, give it its own name and address and run `quorate token resize` (see `quorate docs cluster/replace resize-the-cluster`)";
+  "to wait until a member needs replacing, set --discovery-fallback wait; to add a member, give it its own name and address and run `quorate resize` (see `quorate docs cluster/replace resize-the-cluster`)";
 
 /** Restarts the join when a newer report has changed the token's size. */
 class ResizedError extends Error {}

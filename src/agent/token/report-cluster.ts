@@ -55,7 +55,7 @@ export function reportCluster(
     if (state !== undefined) void memory.keep(state.report);
     if (memory.isDeleted)
       throw new RefusedError("token_deleted", "the token was deleted", {
-        advice: 'to bring it back, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL`',
+        advice: 'to bring it back, run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL`',
       });
     const cluster = await readCluster();
     const { clusterId } = memory.report ?? cluster;
@@ -66,7 +66,7 @@ export function reportCluster(
         `the token follows cluster ${clusterId}, but this member belongs to cluster ${cluster.clusterId}`,
         {
           advice:
-            'if this cluster has replaced that one, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL --yes`',
+            'if this cluster has replaced that one, run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL --yes`',
         },
       );
     const next = {
@@ -100,7 +100,7 @@ function explainLoss(cause: unknown, settings: SignedTokenSettings): never {
     "key_required",
     "the discovery service has lost the token, and needs a key to create it again",
     {
-      advice: `run \`quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL ${flags}\` once`,
+      advice: `run \`quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL ${flags}\` once`,
       cause,
     },
   );

@@ -27,7 +27,8 @@ Exit codes: 0 the files are written, 1 failure, 2 bad usage.
 const VALIDITY_MS_MAX = 3650 * 86_400_000;
 /** RFC 5280 limits a common name to 64 characters. */
 const NAME = /^[\w.@:/+-]{0,64}$/;
-const OPEN_TOKEN = "--discovery is an open token, which has no CA; create certificates with `quorate pki`";
+const OPEN_TOKEN =
+  "this is the URL of an open token, which has no CA; create certificates with `quorate pki`";
 
 export const credentials = defineCommand({
   flags: {

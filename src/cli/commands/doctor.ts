@@ -7,7 +7,6 @@ import { UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { chooseTls } from "#tools/doctor/choose-tls.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
 import { countFindings, describeReport, isHealthy } from "#tools/doctor/report.ts";
@@ -17,6 +16,7 @@ import { defineCommand } from "../support/command.ts";
 import { inspectServiceUnit, toLocalService } from "../support/inspect-service-unit.ts";
 import { InstalledService } from "../support/installed-service.ts";
 import { PEER_TLS_FLAGS } from "../support/open-agents.ts";
+import { JOIN_URL_FLAGS } from "../support/open-signed-token.ts";
 
 const FLAGS = {
   Output: {
@@ -24,8 +24,8 @@ const FLAGS = {
     timeout: duration("timeout for each request", "5s", 100, 600_000),
   },
   "Signed token": {
-    discovery: text("the join URL, as an alternative to a TARGET", "", "JOIN_URL"),
-    ...SECRET_FLAGS,
+    ...JOIN_URL_FLAGS,
+    "join-url": { ...JOIN_URL_FLAGS["join-url"], help: "the join URL, as an alternative to a TARGET" },
   },
   ...NAME_SERVER_FLAGS,
   "TLS for the discovery service": DISCOVERY_TLS_FLAGS,
@@ -134,7 +134,7 @@ function readClientTlsVariables(): TlsFiles {
  * other target. As in `quorate ctl`, `ETCDCTL_ENDPOINTS` counts as one.
  */
 function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly string[] {
-  const isNamed = Boolean(flags.discovery || flags.secretFile);
+  const isNamed = Boolean(flags.joinUrl || flags.secretFile);
   const found = isNamed || (targets.length === 0 && !hasClientEndpoints()) ? findJoinUrl(flags) : undefined;
   return found !== undefined && (isNamed || isJoinUrl(found)) ? [...targets, found] : targets;
 }

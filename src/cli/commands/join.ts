@@ -73,6 +73,7 @@ const FORWARDED_SIGNALS = ["SIGHUP", "SIGQUIT"] as const;
 
 export const join: Command = defineCommand({
   flags: JOIN_FLAGS,
+  commonFlags: ["join-url", "data-dir", "name", "address", "backup-to", "dry-run"],
   help: HELP,
   examples: [
     "# Start a member with mutual TLS, with the join URL in QUORATE_JOIN_URL\nquorate join --data-dir /var/lib/etcd",
@@ -80,7 +81,7 @@ export const join: Command = defineCommand({
     "# See what a start would choose and do\nquorate join --dry-run",
   ],
   wrapsProgram: true,
-  async run(values, _args, { afterDashes = [], given }) {
+  async run(values, _args, { afterDashes = [], given, typed }) {
     const argv = afterDashes.length === 0 ? ["etcd"] : afterDashes;
     if (argv[0]?.startsWith("-"))
       throw new UsageError("the program is missing after --", {
@@ -88,7 +89,7 @@ export const join: Command = defineCommand({
       });
     const etcd = new EtcdCommand({ argv, environment: process.env }, values);
     const watchdog = given.has("watchdog") ? values.watchdog : readUnitWatchdogMs();
-    const command = readJoinCommand({ values: { ...values, watchdog }, given }, etcd, process.env);
+    const command = readJoinCommand({ values: { ...values, watchdog }, given, typed }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = selectLineFormat(values.logFormat, process.stderr, { wording: createJoinWording() });
     const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent");

@@ -34,7 +34,7 @@ name is unknown; 2 bad usage.
 `;
 
 const OPEN_TOKEN =
-  "--discovery is an open token, which does not follow its cluster; get a join URL with `quorate adopt`, or use `etcdctl member remove`";
+  "this is the URL of an open token, which does not follow its cluster; get a join URL with `quorate adopt`, or use `etcdctl member remove`";
 
 /** While the command waits, it reads the token's size this often. */
 const SIZE_VALID_MS = 10_000;

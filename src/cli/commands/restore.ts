@@ -20,7 +20,7 @@ their current state, and starts a new cluster from the newest backup that was ta
 TIME. It works on a healthy cluster as well as on a broken one. The new cluster lacks every write
 since that backup, but the old data is moved aside, not deleted.
 
-To see which backups exist, run \`quorate backup --list\`. If you repeat a restore, give a time
+To see which backups exist, run \`quorate backup list\`. If you repeat a restore, give a time
 instead of "latest", because the newest backup is then of the state that you wanted to undo.
 
 With --from-cluster, the command fills this cluster from the backups of another one. It only reads
@@ -34,7 +34,9 @@ export const restore = defineCommand({
     Source: {
       time: withoutVariable(text("restore the newest backup up to this time; required", "", "TIME|latest")),
       "backup-from": withoutVariable(
-        destinationFlag("where the machines find the backups; defaults to their --backup-to"),
+        destinationFlag(
+          "where the machines find the backups; defaults to their own QUORATE_BACKUP_TO or --backup-to",
+        ),
       ),
       "from-cluster": text("join URL of another cluster whose backups to restore", "", "JOIN_URL"),
       "skip-backup": withoutVariable(boolean("do not back up the current state first")),
@@ -67,8 +69,8 @@ function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string)
     });
   // The join URL in the environment may still be the source cluster's, and the restore would then overwrite the source.
   if (key.token === readJoinUrl(ownJoinUrl).key?.token)
-    throw new UsageError("--from-cluster and --discovery name the same cluster", {
-      advice: "set --discovery to the join URL of the cluster to fill, or leave out --from-cluster",
+    throw new UsageError("--from-cluster and --join-url name the same cluster", {
+      advice: "set --join-url to the join URL of the cluster to fill, or leave out --from-cluster",
     });
   return { ...origin, keys: deriveBackupKeys(key) };
 }

@@ -41,6 +41,7 @@ export const serve: Command = {
   ],
   argumentWords: [],
   flags: SERVE_FLAGS,
+  commonFlags: ["listen-http", "public-url", "data-dir", "listen-dns", "dns-zone", "public", "contact"],
   variableFlags: ACCEPTED_FLAGS,
   async run(argv, warnings) {
     const options = readServeOptions(argv, process.env);

@@ -2,15 +2,19 @@
 
 import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/health/assess-cluster.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { findJoinUrl } from "#client/signed/find-join-url.ts";
+import { isSigned, toPageUrl } from "#client/signed/join-url.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { isServed, locateFolder, sendControlRequest } from "#tools/up/control-socket.ts";
+import type { ClusterFolder } from "#tools/up/folder.ts";
+import { describeRole, formatStatusTable, type LocalVerdict } from "#tools/up/table.ts";
 import { formatCountdown } from "#wire/health/check-availability.ts";
 import { defineCommand } from "../support/command.ts";
-import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
+import { AGENT_FLAGS, type AgentValues, openAgents } from "../support/open-agents.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
 import { surveyAgents } from "../support/survey-agents.ts";
 
@@ -26,6 +30,9 @@ command also says which step is safe, and which machines remain. It changes noth
 
 The command asks each machine's agent directly, so it needs a route to port 2384. It only uses the
 discovery service to find the machines.
+
+Without a join URL, the command shows the cluster that \`quorate up\` has started from this
+directory, or the one in --data-dir. Unless that cluster is signed, you get the table of \`quorate up\`.
 
 Exit codes: 0 the cluster is healthy, 1 it is degraded or no machine answers, 2 bad usage, 3 it is
 still forming, 4 it is down or split.
@@ -50,17 +57,52 @@ export const status = defineCommand({
     "# Check a cluster\nquorate status",
     "# Without the discovery service, one machine is enough to find the others\nquorate status --machine 10.0.1.11",
   ],
-  async run(values) {
+  async run(given) {
+    const local = await findLocalCluster(given);
+    if (local !== undefined && local.read()?.bootstrap !== "signed")
+      return showLocalCluster(local, given.json);
+    const values =
+      local === undefined ? given : { ...given, dataDir: "", secretFile: local.locate("join-url") };
     const { signal } = new AbortController();
     const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
     const verdict = assessCluster(survey, hints);
     const page = toPageUrl(resolveJoinUrl(values));
     const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
-    exitOnOutputError();
-    process.stdout.write(`${lines.map(toPrintable).join("\n")}\n`);
+    printLines(lines);
     return EXIT_CODES[verdict.state];
   },
 });
+
+/** Returns the folder of a running `quorate up`, unless the flags or the environment name another cluster. */
+async function findLocalCluster(values: AgentValues): Promise<ClusterFolder | undefined> {
+  const url = findJoinUrl(values);
+  if (values.machine.length > 0 || (url !== undefined && isSigned(url))) return undefined;
+  const folder = await locateFolder(values.dataDir);
+  if (!(await isServed(folder.socket))) return undefined;
+  // `up --exec` puts its cluster's discovery URL into ETCD_DISCOVERY.
+  return url === undefined || url === folder.read()?.discoveryUrl ? folder : undefined;
+}
+
+/** Prints what `quorate up` sees, for a cluster that has no agents to ask. Returns the exit code. */
+async function showLocalCluster({ path, socket }: ClusterFolder, isJson: boolean): Promise<number> {
+  const { state, statuses } = JSON.parse(await sendControlRequest(socket, "status")) as LocalVerdict;
+  const machines = statuses.map((each) => ({
+    name: each.name,
+    address: each.address,
+    role: describeRole(each.state, statuses),
+  }));
+  printLines(
+    isJson
+      ? JSON.stringify({ state, machines }, undefined, 2).split("\n")
+      : [...formatStatusTable(statuses), "", `The local cluster in ${path} is ${state}.`],
+  );
+  return EXIT_CODES[state];
+}
+
+function printLines(lines: readonly string[]): void {
+  exitOnOutputError();
+  process.stdout.write(`${lines.map(toPrintable).join("\n")}\n`);
+}
 
 function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string): readonly string[] {
   const lastBackup = cluster.lastBackup && formatTime(cluster.lastBackup);

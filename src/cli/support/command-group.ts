@@ -1,27 +1,24 @@
-/** A command that only selects a subcommand, such as `quorate pki`. */
+/** Commands that have subcommands. */
 import { UsageError } from "#lib/errors.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
+import { parseFlags } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
 import { type Command, expandHelp, needsHelp, printHelp } from "./command.ts";
-import { formatManual, type Manual } from "./manual.ts";
+import { formatManual, type Manual, type ManualEntry } from "./manual.ts";
 
-/** Defines a group of subcommands. By default, its help shows the first example of each subcommand. */
+/** Defines a command that only selects a subcommand. By default, its help shows the first example of each subcommand. */
 export function defineCommandGroup(
   name: string,
   help: string,
   entries: Readonly<Record<string, Command>>,
   examples = Object.values(entries).flatMap((command) => command.examples.slice(0, 1)),
 ): Command {
-  const each = <T>(convert: (command: Command) => T): Record<string, T> =>
-    Object.fromEntries(Object.entries(entries).map(([word, command]) => [word, convert(command)]));
-  const subcommands = each((command) => ({
-    summary: /: (.*)/.exec(command.help)?.[1] ?? "",
-    load: () => Promise.resolve(command),
-  }));
-  const manual: Manual = { help, examples, flags: {}, subcommands };
+  const manual: Manual = { help, examples, flags: {}, subcommands: describeEntries(entries) };
   return {
     ...manual,
-    variableFlags: each(({ flags }) => mergeFlagGroups(flags)),
+    variableFlags: Object.fromEntries(
+      Object.entries(entries).map(([word, { flags }]) => [word, mergeFlagGroups(flags)]),
+    ),
     async run(argv, warnings) {
       const [first, ...rest] = expandHelp(argv);
       if (needsHelp(first))
@@ -36,4 +33,29 @@ export function defineCommandGroup(
       throw new UsageError(`unknown command ${JSON.stringify(first)}`, { advice });
     },
   };
+}
+
+/** Adds subcommands to a command that also runs by itself, such as `quorate up`. */
+export function withSubcommands(main: Command, entries: Readonly<Record<string, Command>>): Command {
+  const manual: Manual = { ...main, subcommands: describeEntries(entries) };
+  return {
+    ...manual,
+    async run(argv, warnings) {
+      const [first = "", ...rest] = argv;
+      const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
+      if (entry !== undefined) return await entry.run(rest, warnings);
+      return parseFlags(main.flags, argv, {}).help
+        ? printHelp(formatManual(manual))
+        : main.run(argv, warnings);
+    },
+  };
+}
+
+function describeEntries(entries: Readonly<Record<string, Command>>): Record<string, ManualEntry> {
+  return Object.fromEntries(
+    Object.entries(entries).map(([word, command]) => [
+      word,
+      { summary: /: (.*)/.exec(command.help)?.[1] ?? "", load: () => Promise.resolve(command) },
+    ]),
+  );
 }

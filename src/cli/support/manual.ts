@@ -1,5 +1,6 @@
 /** The description of a command, from which its help, completion, reference page and man page are made. Pure. */
-import { describeFlags, type FlagGroups } from "#lib/flags/flags.ts";
+import { must } from "#lib/assert.ts";
+import { describeFlags, type FlagGroups, mergeFlagGroups } from "#lib/flags/flags.ts";
 
 export interface Manual {
   /** `NAME: SUMMARY`, the usage and any further paragraphs. An indented paragraph is shown as code. */
@@ -7,6 +8,8 @@ export interface Manual {
   /** Shell commands, each with an optional `# comment` line before it. A test parses them with the real flags. */
   readonly examples: readonly string[];
   readonly flags: FlagGroups;
+  /** The few flags that most users need, which `--help` lists first. */
+  readonly commonFlags?: readonly string[];
   readonly subcommands?: Readonly<Record<string, ManualEntry>>;
   /** The words that completion offers as arguments. Without this property, it offers file names. */
   readonly argumentWords?: readonly string[] | undefined;
@@ -33,8 +36,22 @@ export function formatCommandLists({
 }
 
 /** Returns the text of `--help`. */
-export function formatManual(manual: Manual, flags = describeFlags(manual.flags)): string {
+export function formatManual(manual: Manual, flags = describeFlags(arrangeFlags(manual))): string {
   const examples = ["Examples", manual.examples.join("\n").replaceAll(/^/gm, "  ")];
   const sections = [...formatCommandLists(manual), examples].map(([heading, text]) => `${heading}:\n${text}`);
   return `${[manual.help.trimEnd(), ...sections, flags].join("\n\n").trimEnd()}\n`;
+}
+
+/** Moves the common flags out of their groups, into a first group of their own. */
+function arrangeFlags({ flags, commonFlags }: Manual): FlagGroups {
+  if (commonFlags === undefined) return flags;
+  const all = mergeFlagGroups(flags);
+  const common = commonFlags.map(
+    (name) => [name, must(all[name], () => `--${name} is not declared`)] as const,
+  );
+  const others = Object.entries(flags).flatMap(([title, table]) => {
+    const rest = Object.entries(table).filter(([name]) => !commonFlags.includes(name));
+    return rest.length === 0 ? [] : [[title, Object.fromEntries(rest)] as const];
+  });
+  return { "Common flags": Object.fromEntries(common), ...Object.fromEntries(others) };
 }

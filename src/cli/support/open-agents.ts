@@ -55,7 +55,7 @@ export interface Agents extends AgentAccess {
 /** The service only helps to find the machines, so a command does not wait long for it. */
 const SERVICE_TIMEOUT_MS = 5000;
 const OPEN_TOKEN =
-  "--discovery is an open token, whose members have no agents to ask; check them with `quorate doctor`, " +
+  "this is the URL of an open token, whose members have no agents to ask; check them with `quorate doctor`, " +
   "and after a lost quorum see `quorate docs cluster/force-new-cluster`";
 
 /**

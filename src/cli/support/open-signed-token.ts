@@ -5,19 +5,17 @@ import { readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type DiscoveryTlsValues, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
-import { text } from "#lib/flags/flags.ts";
-import { MEMBER_ENV_FILE, rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { joinUrlFlag, MEMBER_ENV_FILE, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { readAccessKey } from "./service-flags.ts";
 
 /** The flags for the commands that may run in a member's environment. `resolveJoinUrl` reads them. */
 export const JOIN_URL_FLAGS = {
-  discovery: {
-    ...text(
+  "join-url": {
+    ...joinUrlFlag(
       `join URL of the cluster; defaults to QUORATE_JOIN_URL, ETCD_DISCOVERY or ${MEMBER_ENV_FILE}`,
-      "",
-      "JOIN_URL",
     ),
-    parse: rejectEmpty,
+    // The member.env of an older machine may have its join URL in this variable.
+    fallbackVariable: "QUORATE_DISCOVERY",
   },
   ...SECRET_FLAGS,
 };

@@ -17,7 +17,7 @@ export function parseBackupTimeFlag(flag: string, given: string): number | "late
   const time = parseTime(flag, given);
   if (time > Date.now() + CLOCK_TOLERANCE_MS)
     printNote(
-      `warning: ${flag} ${given} is in the future, so it may select a backup from after the mistake; check the time zone (Z means UTC), or copy a time from \`quorate backup --list\``,
+      `warning: ${flag} ${given} is in the future, so it may select a backup from after the mistake; check the time zone (Z means UTC), or copy a time from \`quorate backup list\``,
     );
   return time;
 }

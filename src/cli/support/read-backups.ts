@@ -7,15 +7,13 @@ import { assertNotFromCopy, findOriginal } from "#agent/rules/backups/backup-inf
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseTemporaryName } from "#lib/files/write-file.ts";
-import { destinationFlag } from "#lib/flags/backup-flags.ts";
-import { type FlagValues, text, withoutVariable } from "#lib/flags/flags.ts";
+import { text, withoutVariable } from "#lib/flags/flags.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { printNote } from "./command.ts";
 
-export const READ_FLAGS = {
-  from: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
-  time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
-};
+export const TIME_FLAG = withoutVariable(
+  text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME"),
+);
 
 export interface BackupKind {
   readonly format: BackupFormat;
@@ -23,6 +21,8 @@ export interface BackupKind {
   readonly owner: string;
   /** The advice to print if the destination has no backup of this kind. */
   readonly advice: string;
+  /** The advice to print if it has backups, but none from the wanted time. */
+  readonly timeAdvice: string;
   readonly headings: readonly string[];
   readonly toCells: (backup: Backup) => readonly string[];
 }
@@ -34,8 +34,8 @@ export interface BackupKind {
  */
 export async function readBackups(
   kind: BackupKind,
-  { from, time }: FlagValues<typeof READ_FLAGS>,
-  file: string | undefined,
+  { backupFrom: from, time = "" }: { readonly backupFrom: string; readonly time?: string },
+  file?: string,
 ): Promise<string> {
   // Never overwrite a file. It may be the only copy of an older backup, or the database of a running member.
   if (file !== undefined && existsSync(file))
@@ -47,7 +47,7 @@ export async function readBackups(
   const backups = all.filter((each) => time === "" || formatTime(each.time) === time);
   if (backups.length === 0) {
     const wanted = `${kind.owner}${time && ` from ${time}`}`;
-    const advice = all.length > 0 ? "omit --time and FILE to list the times" : kind.advice;
+    const advice = all.length > 0 ? kind.timeAdvice : kind.advice;
     throw new RefusedError("backup_missing", `${from} has no backup of ${wanted}`, { advice });
   }
   if (file === undefined) return alignColumns([kind.headings, ...backups.map(kind.toCells)]).join("\n");

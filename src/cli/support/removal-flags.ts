@@ -1,4 +1,4 @@
-/** The flags and the time limit that `quorate leave` and `quorate token resize` share. */
+/** The flags and the time limit that `quorate leave` and `quorate resize` share. */
 
 import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
 import { EnvironmentError } from "#lib/errors.ts";

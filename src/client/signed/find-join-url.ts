@@ -8,12 +8,12 @@ import { readSecretFile } from "./read-secret-file.ts";
 
 /** An empty value means that the flag is not set. */
 export interface JoinUrlFlags {
-  readonly discovery?: string | undefined;
+  readonly joinUrl?: string | undefined;
   readonly secretFile?: string | undefined;
 }
 
 /**
- * Returns the first of these that is set: `--discovery`, `--secret-file`, QUORATE_JOIN_URL, ETCD_DISCOVERY and the
+ * Returns the first of these that is set: `--join-url`, `--secret-file`, QUORATE_JOIN_URL, ETCD_DISCOVERY and the
  * packaged unit's settings. An empty QUORATE_JOIN_URL switches the last source off.
  * @returns text for `readJoinUrl`, which may be damaged or name an open token.
  * @throws RefusedError bad_secret if `--secret-file` is unreadable or holds no join URL.
@@ -42,8 +42,8 @@ export function findPreviousJoinUrl(
   return previous && (joinUrl === undefined || joinUrl === findInUnit(unit)) ? previous : undefined;
 }
 
-function findGiven({ discovery, secretFile }: JoinUrlFlags, environment: Environment): string | undefined {
-  if (discovery) return discovery;
+function findGiven({ joinUrl, secretFile }: JoinUrlFlags, environment: Environment): string | undefined {
+  if (joinUrl) return joinUrl;
   if (!secretFile) return environment[JOIN_URL_VARIABLE] || environment["ETCD_DISCOVERY"] || undefined;
   const text = readSecretFile(secretFile);
   // Validate the text here. The wrong file may hold some other secret, which a caller would quote in its error about an
@@ -53,7 +53,7 @@ function findGiven({ discovery, secretFile }: JoinUrlFlags, environment: Environ
 }
 
 function findInUnit(unit: Environment): string | undefined {
-  return findGiven({ discovery: unit["QUORATE_DISCOVERY"], secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
+  return findGiven({ joinUrl: unit["QUORATE_DISCOVERY"], secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
 }
 
 function readUnit(environment: Environment, unitFile: string): Environment {

@@ -45,7 +45,7 @@ export function resizeToken(token: ManagedToken, size: number, mayShrink = false
       throw new RefusedError(
         "size_out_of_range",
         `the cluster has ${countReportedVoters(report)} voting members, so its size cannot be ${size}`,
-        { advice: "shrink it with `quorate token resize`" },
+        { advice: "shrink it with `quorate resize`" },
       );
     const time = Date.now();
     const resizedAt = Math.max(time, (report.resizedAt ?? 0) + 1);

@@ -47,7 +47,16 @@ export interface HttpAddress extends HostPort {
  * These flags have no effect. They are still accepted so that existing configurations start, but `--help` does not list
  * them.
  */
-const IGNORED_FLAGS = { "registration-limit": text("ignored"), "store-write-limit": text("ignored") };
+const IGNORED_FLAGS = {
+  "registration-limit": text("ignored"),
+  "store-write-limit": text("ignored"),
+  "dns-threads": text("ignored"),
+};
+
+/** Only tests have a reason to set these flags, so `--help` does not list them. */
+const HIDDEN_FLAGS = {
+  "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
+};
 
 export const SERVE_FLAGS = {
   "Public service": {
@@ -177,7 +186,6 @@ export const SERVE_FLAGS = {
       0,
       LIFETIME_MS_MAX,
     ),
-    "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
     "allow-custom-tokens": boolean("let clients create tokens with custom names under /v2/keys", true),
   },
   Store: STORE_FLAGS,
@@ -217,7 +225,6 @@ export const SERVE_FLAGS = {
       0,
       10_000_000,
     ),
-    "dns-threads": text("has no effect any more, because DNS runs on the main thread", "", "N"),
     "dns-name-server": list("host names for the NS records; defaults to ns.ZONE", {
       placeholder: "NAME",
       each: parseDomain,
@@ -241,8 +248,8 @@ export const SERVE_FLAGS = {
   },
 };
 
-/** The flags that `--help` lists, plus the ignored flags. */
-export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Ignored: IGNORED_FLAGS };
+/** The flags that `--help` lists, plus the hidden and the ignored flags. */
+export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Hidden: HIDDEN_FLAGS, Ignored: IGNORED_FLAGS };
 
 /** The validated flags. The help texts above describe each field. */
 export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptions>>>;
@@ -326,7 +333,7 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     /** Whether other name servers may copy the zones. */
     hasDnsSecondaries: values.dnsSecondary.length > 0 || values.dnsAllowTransfer.length > 0,
     /** The names of the obsolete flags that are set. */
-    ignoredFlags: [...Object.keys(IGNORED_FLAGS), "dns-threads"].filter((name) => given.has(name)),
+    ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
     logLevel: values.logLevel,
     logFormat: values.logFormat,
   };

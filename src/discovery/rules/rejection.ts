@@ -20,8 +20,8 @@ export class TokenGoneError extends RefusedError {
   formatWithAdvice(baseUrl: string, isSigned = false): string {
     if (!isSigned) return `${this.message}; get a new one: ${formatNewTokenCommand(baseUrl)}`;
     return this.code === "token_deleted"
-      ? `${this.message}; get a new one with \`quorate new --signed\`, or bring it back for a running cluster with \`quorate adopt --discovery JOIN_URL\``
-      : `${this.message}; a running cluster creates it again with its next report, or with \`quorate adopt --discovery JOIN_URL\``;
+      ? `${this.message}; get a new one with \`quorate new --signed\`, or bring it back for a running cluster with \`quorate adopt --join-url JOIN_URL\``
+      : `${this.message}; a running cluster creates it again with its next report, or with \`quorate adopt --join-url JOIN_URL\``;
   }
 }
 

@@ -39,7 +39,7 @@ export function checkNotJoinUrl(url: string): void {
  * @throws RefusedError needs_agent
  */
 export function checkNoAgentFlags(names: readonly unknown[]): void {
-  const name = AGENT_FLAG_NAMES.find((each) => names.includes(each));
+  const name = [...AGENT_FLAG_NAMES, "join-url"].find((each) => names.includes(each));
   if (name !== undefined) reject(`--${name}`);
 }
 

@@ -121,7 +121,7 @@ function checkBootstrap(settings: NodeSettings): void {
   }
   checkDiscoveryV3(settings);
   if ([settings.discoveryToken, discoverySrv, ...discoveryEndpoints].some(hasJoinSecret))
-    reject("a join URL works only with --discovery of `quorate join`");
+    reject("a join URL works only with --join-url of `quorate join`");
 }
 
 function checkDiscoveryV3(settings: NodeSettings): void {

@@ -1,5 +1,5 @@
 /** The flags for backups, which are the same in every command. Pure. */
-import { duration, type Flag, text } from "./flags.ts";
+import { duration, type Flag, text, withoutVariable } from "./flags.ts";
 import { retentionFlag } from "./retention-flag.ts";
 
 const WEEK_MS = 7 * 86_400_000;
@@ -17,6 +17,13 @@ export function destinationFlag(help: string): Flag<string> {
     throw new Error("expected a directory or s3://BUCKET/PREFIX; a server's URL goes in AWS_ENDPOINT_URL");
   };
   return { ...text(help, "", "DIR|S3URL"), parse };
+}
+
+/** `--backup-from`, for a command that reads a cluster's backups itself. It is empty if backups are switched off. */
+export function sourceFlag(help: string): Flag<string> {
+  const flag = destinationFlag(`${help}; defaults to QUORATE_BACKUP_TO`);
+  const parse = (given: string): string => (given === NO_BACKUPS ? "" : flag.parse(given));
+  return withoutVariable({ ...flag, parse, fallbackVariable: "QUORATE_BACKUP_TO" });
 }
 
 export const BACKUP_FLAGS = {

@@ -42,6 +42,8 @@ export interface Flag<T> {
   readonly variablePrefix?: string;
   /** Set if the variable of this name means something else in another command. */
   readonly hasNoVariable?: boolean;
+  /** The variable of another flag, which also sets this one. Help only shows it if the flag's own text names it. */
+  readonly fallbackVariable?: string;
   /** The values that completion offers. */
   readonly choices?: readonly string[];
   /** Keeps the flag out of completion. */

@@ -170,7 +170,7 @@ function parseValue(
 ): unknown {
   const flag = must(flags[name], () => `--${name} is not declared`);
   // Only flags that expect a join URL may be given one, because other values can end up in a log, a file name or a
-  // request.
+  // request. The variables of `--discovery`, such as ETCD_DISCOVERY, may hold one too.
   if (hasJoinSecret(text) && name !== "discovery" && flag.placeholder !== "JOIN_URL")
     throw new UsageError(
       `${variable ?? `--${name}`} must not be set to a join URL, because that would reveal its secret`,
@@ -198,7 +198,9 @@ export function withVariables(
 ): GivenFlags {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(flags)) {
-    const variables = listFlagVariables(name, flag, dialect.variablePrefix);
+    const variables = listFlagVariables(name, flag, dialect.variablePrefix).concat(
+      flag.fallbackVariable ?? [],
+    );
     const variable = variables.find((each) => environment[each]) ?? variables[0];
     if (variable === undefined) continue;
     const text = environment[variable];
@@ -231,6 +233,8 @@ export interface ParsedFlags<G extends FlagGroups> extends Pick<CommandLine, "af
   readonly values: FlagValues<MergedGroups<G>>;
   /** The names of the flags that were set on the command line or by a variable. */
   readonly given: ReadonlySet<string>;
+  /** The names of the flags that were set on the command line. */
+  readonly typed: ReadonlySet<string>;
   /** All positional arguments, including those after `--`. */
   readonly rest: readonly string[];
   /** True for `--help` or `-h`. All values are then the defaults. */
@@ -254,6 +258,7 @@ export function parseFlags<G extends FlagGroups>(
   return {
     values: resolveFlagValues(flags, all),
     given: new Set(all.keys()),
+    typed: new Set(given.keys()),
     rest: args,
     afterDashes,
     help: isHelp,

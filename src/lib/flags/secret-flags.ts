@@ -1,5 +1,7 @@
-/** The ways to give a secret without putting it on a command line, which other users can read. Pure. */
-import { text } from "./flags.ts";
+/** The ways to give a secret. Variables and files keep it off the command line, which other users can read. Pure. */
+import { UsageError } from "../errors.ts";
+import { hasJoinSecret } from "../hide-secrets.ts";
+import { type Flag, text, withoutVariable } from "./flags.ts";
 
 export const JOIN_URL_VARIABLE = "QUORATE_JOIN_URL";
 /** Set while a cluster's secret is being replaced. */
@@ -27,6 +29,33 @@ export const SECRET_FLAGS = {
     parse: rejectEmpty,
   },
 };
+
+/**
+ * Defines `--join-url`. The parser does not read QUORATE_JOIN_URL for it, because that variable ranks below
+ * `--secret-file`, and some commands trust it less than a flag.
+ */
+export function joinUrlFlag(help: string): Flag<string> {
+  return withoutVariable({ ...text(help, "", "JOIN_URL"), parse: rejectEmpty });
+}
+
+/**
+ * Checks the values that were typed for `--discovery` and `--join-url`, in a command that has both flags. An empty
+ * value stands for a flag that was not typed.
+ * @throws UsageError if both are set, or if one has the other's kind of URL.
+ */
+export function checkUrlKinds(command: string, discovery: string, joinUrl: string): void {
+  if (hasJoinSecret(discovery))
+    throw new UsageError("--discovery is for a discovery URL, but this is a join URL", {
+      advice: `use \`${command} --join-url JOIN_URL\`, or set ${JOIN_URL_VARIABLE}`,
+    });
+  if (discovery !== "" && joinUrl !== "")
+    throw new UsageError("--discovery and --join-url cannot be used together");
+  // Any other text may be a damaged join URL, whose reader says what is wrong with it.
+  if (/^https?:\/\/[^@#]*\/[0-9a-f]{32}\/?$/.test(joinUrl))
+    throw new UsageError("--join-url is for a join URL, but this is a discovery URL", {
+      advice: `use \`${command} --discovery URL\``,
+    });
+}
 
 /**
  * Rejects an empty value for a flag that selects a cluster. Otherwise, a script that passes an unset variable would

@@ -46,5 +46,9 @@ export function describeUnknownVariable(
 
 function listKnownVariables(tables: readonly FlagGroups[], prefix: string): ReadonlySet<string> {
   const flags = tables.flatMap((groups) => Object.values(groups)).flatMap((table) => Object.entries(table));
-  return new Set(flags.flatMap(([name, flag]) => listFlagVariables(name, flag, prefix)));
+  return new Set(
+    flags.flatMap(([name, flag]) =>
+      listFlagVariables(name, flag, prefix).concat(flag.fallbackVariable ?? []),
+    ),
+  );
 }

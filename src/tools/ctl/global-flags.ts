@@ -16,7 +16,7 @@ import {
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { joinUrlFlag, rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 const ENDPOINTS = goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]);
@@ -24,8 +24,8 @@ const DISCOVERY_SRV = text("domain whose SRV records list the client endpoints",
 const USER = text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]");
 
 /**
- * Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases, and the former
- * names except `discovery-url`, are those of etcdctl 2, which many guides still use.
+ * Each flag but `--join-url` has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases
+ * and the former names are those of etcdctl 2, which many guides still use.
  */
 export const GLOBAL_FLAGS = {
   endpoints: withAlias("C", withFormerName("endpoint", withFormerName("peers", ENDPOINTS))),
@@ -33,13 +33,10 @@ export const GLOBAL_FLAGS = {
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
   discovery: withFormerName("discovery-url", {
-    ...text(
-      "join URL or discovery URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL",
-      "",
-      "URL",
-    ),
+    ...text("discovery URL of the cluster, to look up its members", "", "URL"),
     parse: rejectEmpty,
   }),
+  "join-url": joinUrlFlag("join URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL"),
   ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
   "insecure-discovery": boolean(
     "accept discovered endpoints without TLS; unless you set it, they are accepted only if no TLS flag is set",

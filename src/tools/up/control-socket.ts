@@ -3,7 +3,7 @@
  */
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
-import { dirname } from "node:path";
+import { dirname, relative, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { connectToSocketFile, isSocketPathTooLong, shortenSocketPath } from "#lib/files/socket-file.ts";
@@ -11,9 +11,18 @@ import { listen } from "#wire/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
 import { TIMEOUT_MS } from "./local-supervisor.ts";
 
-export const CONTROL_ACTIONS = ["kill", "pause", "resume", "start", "destroy"] as const;
+export const DEFAULT_FOLDER = "./quorate-up";
+/**
+ * Tells `up kill` inside `--exec` where its cluster is. It lacks the prefix `QUORATE_`, because every such variable
+ * must belong to a flag.
+ */
+export const FOLDER_VARIABLE = "QUORATEUP_DIR";
 
-export type ControlAction = (typeof CONTROL_ACTIONS)[number];
+/** `status` takes no name, and returns a `LocalVerdict` as JSON. */
+const REQUESTS = ["kill", "pause", "resume", "start", "destroy", "status"] as const;
+
+export type ControlRequest = (typeof REQUESTS)[number];
+export type ControlAction = Exclude<ControlRequest, "status">;
 
 /** Longer than the cluster's own timeout, so that the user gets the cluster's more detailed error. */
 const REQUEST_TIMEOUT_MS = TIMEOUT_MS + 10_000;
@@ -38,11 +47,11 @@ export async function checkNotRunning(path: string): Promise<void> {
 /** Serves control requests, and returns a function that closes the socket. */
 export async function serveControlSocket(
   path: string,
-  perform: (action: ControlAction, name: string) => Promise<string>,
+  perform: (action: ControlRequest, name: string) => Promise<string>,
 ): Promise<() => void> {
   const respond = async (url: string, response: ServerResponse): Promise<void> => {
     const [, given = "", name = ""] = url.split("/");
-    const action = CONTROL_ACTIONS.find((known) => known === given);
+    const action = REQUESTS.find((known) => known === given);
     try {
       if (action === undefined) throw new RefusedError("no_such_order", `unknown action ${given}`);
       response.end(await perform(action, decodeURIComponent(name)));
@@ -63,11 +72,15 @@ export async function serveControlSocket(
 }
 
 /**
- * Finds the cluster for a request without `--data-dir`. That is the cluster in `usual` if it is running, or else the
- * only temporary cluster that was started from the working directory.
+ * Returns the folder that a request goes to. Without `--data-dir`, that is the folder of the enclosing `up --exec`, or
+ * the default folder if its cluster is running, or else that of the only temporary cluster that was started from the
+ * working directory.
  * @throws UsageError if there are several.
  */
-export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> {
+export async function locateFolder(dataDir: string): Promise<ClusterFolder> {
+  const named = dataDir || process.env[FOLDER_VARIABLE];
+  if (named) return new ClusterFolder(shortenPath(named));
+  const usual = new ClusterFolder(shortenPath(DEFAULT_FOLDER));
   if (await isServed(usual.socket)) return usual;
   const running: ClusterFolder[] = [];
   for (const folder of ClusterFolder.listTemporary()) if (await isServed(folder.socket)) running.push(folder);
@@ -80,7 +93,7 @@ export async function findRunning(usual: ClusterFolder): Promise<ClusterFolder> 
  * Sends an action to a running cluster, and returns a description of the result.
  * @throws RefusedError refused_order; EnvironmentError not_running, timeout.
  */
-export async function sendControlRequest(path: string, action: ControlAction, name: string): Promise<string> {
+export async function sendControlRequest(path: string, action: ControlRequest, name = ""): Promise<string> {
   let response: IncomingMessage;
   let body: string;
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
@@ -98,7 +111,7 @@ export async function sendControlRequest(path: string, action: ControlAction, na
     if (signal.aborted)
       throw new EnvironmentError(
         "timeout",
-        `the \`quorate up\` in ${dirname(path)} did not ${action} ${name} within ${REQUEST_TIMEOUT_MS / 1000} s`,
+        `the \`quorate up\` in ${dirname(path)} did not ${action === "status" ? "respond" : `${action} ${name}`} within ${REQUEST_TIMEOUT_MS / 1000} s`,
         { advice: "check its terminal, because it may be suspended", cause },
       );
     throw new EnvironmentError("not_running", `no \`quorate up\` is running in ${dirname(path)}`, {
@@ -110,8 +123,15 @@ export async function sendControlRequest(path: string, action: ControlAction, na
   return body;
 }
 
-async function isServed(path: string): Promise<boolean> {
+/** Whether a `quorate up` serves this socket. */
+export async function isServed(path: string): Promise<boolean> {
   const socket = await connectToSocketFile(path).catch(() => undefined);
   socket?.destroy();
   return socket !== undefined;
+}
+
+/** Prefers a relative path, which reads better and fits the length limit of a socket's path. */
+export function shortenPath(path: string): string {
+  const fromHere = relative("", path) || ".";
+  return fromHere.startsWith("..") ? resolve(path) : fromHere;
 }

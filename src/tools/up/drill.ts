@@ -155,7 +155,7 @@ export class Drill extends CertificateAccess {
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {
-        advice: `to open an older one, give --restore a time from \`quorate backup --from ${location}\``,
+        advice: `to open an older one, give --restore a time from \`quorate backup list --backup-from ${location}\``,
         cause,
       });
     }

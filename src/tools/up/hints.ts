@@ -32,7 +32,7 @@ export function listOpenTokenHints(plan: Plan, quorate: string, data: string): r
     `  ${quorate} ctl put greeting hello`,
     ...(proxy === undefined ? [] : [`  ETCDCTL_ENDPOINTS=${proxy} ${quorate} ctl get greeting`]),
     `  ${quorate} ctl endpoint status -w table`,
-    ...(size > 2 ? [`  ${quorate} up${data} --kill leader`] : []),
+    ...(size > 2 ? [`  ${quorate} up kill leader${data}`] : []),
   ];
 }
 
@@ -59,6 +59,6 @@ export function listSignedHints(
     `  . ${quoteForShell(script)}`,
     `  ${quorate} ctl put greeting hello`,
     `  ${quorate} status`,
-    ...(plan.size >= HEALING_SIZE_MIN ? [`  ${quorate} up${data} --destroy leader`] : []),
+    ...(plan.size >= HEALING_SIZE_MIN ? [`  ${quorate} up destroy leader${data}`] : []),
   ];
 }

@@ -1,12 +1,35 @@
-/** Formats the cluster as a table with one row per process. Pure. */
+/** Describes the state of the cluster: a table with one row per process, and a verdict. Pure. */
 
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { judgeMember } from "#wire/health/member-health.ts";
+import { getFounders, type Plan } from "./plan.ts";
 import { isServing, type ProcessState, type ProcessStatus } from "./process-state.ts";
 
 const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** These columns are right-aligned. */
 const NUMBERS: ReadonlySet<string> = new Set(["TERM", "INDEX", "LAG"]);
+
+/** What `quorate status` says about a local cluster that has no agents to ask. */
+export interface LocalVerdict {
+  readonly state: "healthy" | "degraded" | "forming" | "down";
+  readonly statuses: readonly ProcessStatus[];
+}
+
+/**
+ * Judges the cluster by its founders. The service and the proxies do not count, because the members serve without them.
+ * @param isFormed Whether `quorate up` has finished starting the cluster.
+ */
+export function assessLocalCluster(
+  plan: Plan,
+  statuses: readonly ProcessStatus[],
+  isFormed: boolean,
+): LocalVerdict {
+  const founders = new Set(getFounders(plan).map(({ name }) => name));
+  const serving = statuses.filter(({ name, state }) => founders.has(name) && isServing(state));
+  if (serving.length === plan.size) return { state: "healthy", statuses };
+  if (!isFormed) return { state: "forming", statuses };
+  return { state: serving.length === 0 ? "down" : "degraded", statuses };
+}
 
 export function formatStatusTable(statuses: readonly ProcessStatus[]): readonly string[] {
   const newest = Math.max(...statuses.map(({ state }) => (state.type === "member" ? state.committed : 0)));

@@ -347,7 +347,7 @@ function addVacancy(causes: readonly Finding[], situation: Situation): readonly 
   const ifSlow = voters.length < members.length ? CHECK_LEARNER : "see `quorate docs cluster/join-checks`";
   const advice =
     missing > 0
-      ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate token resize\``
+      ? `start \`quorate join\` on ${plural(missing, "more machine")}, or shrink the cluster with \`quorate resize\``
       : `wait for ${names.join(", ")} to join; if this lasts, ${ifSlow}`;
   return [
     ...causes,

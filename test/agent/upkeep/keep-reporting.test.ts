@@ -169,7 +169,7 @@ test("a service that needs a key for a lost token is explained once, with the co
   token.postFailure = new RefusedError("key_required", "401");
   await pass(300);
   expect(lines).toEqual([
-    expect.stringMatching(/quorate adopt --discovery .* --access-key-file FILE --label team-a`/),
+    expect.stringMatching(/quorate adopt --join-url .* --access-key-file FILE --label team-a`/),
   ]);
 });
 

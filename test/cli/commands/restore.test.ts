@@ -13,16 +13,16 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 it.for([
-  ["--discovery JOIN_URL", "--time is missing"],
-  ["--discovery JOIN_URL --time yesterday", 'invalid --time "yesterday"'],
-  ["--discovery JOIN_URL --time 2026-01-31T08:00:00", "a time with its zone"],
-  ["--discovery JOIN_URL --time 2026-02-30T08:00:00Z", "invalid --time"],
-  ["--discovery JOIN_URL --time 2026-13-01T08:00:00Z", "invalid --time"],
-  ["--discovery JOIN_URL --time 1969-12-31T08:00:00Z", "invalid --time"],
-  ["--discovery JOIN_URL --time latest --backup-from backups", "is a relative path"],
-  ["--discovery JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
-  ["--discovery JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
-  ["--discovery OPEN_URL --time latest", "open token"],
+  ["--join-url JOIN_URL", "--time is missing"],
+  ["--join-url JOIN_URL --time yesterday", 'invalid --time "yesterday"'],
+  ["--join-url JOIN_URL --time 2026-01-31T08:00:00", "a time with its zone"],
+  ["--join-url JOIN_URL --time 2026-02-30T08:00:00Z", "invalid --time"],
+  ["--join-url JOIN_URL --time 2026-13-01T08:00:00Z", "invalid --time"],
+  ["--join-url JOIN_URL --time 1969-12-31T08:00:00Z", "invalid --time"],
+  ["--join-url JOIN_URL --time latest --backup-from backups", "is a relative path"],
+  ["--join-url JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
+  ["--join-url JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
+  ["--join-url OPEN_URL --time latest", "open token"],
   ["--time latest", "the join URL is missing"],
 ] as const)("`quorate restore %s` is a usage error that says: %s", async ([flags, expected]) => {
   const { code, stdout, stderr } = await runHere([
@@ -39,7 +39,7 @@ it.for(["2026-01-31T08:00:00Z", "2026-01-31 00:30+01:00", "2028-02-29T23:59:59.5
   async (time) => {
     const { stderr } = await runHere([
       "restore",
-      `--discovery=${WORDS["JOIN_URL"]}`,
+      `--join-url=${WORDS["JOIN_URL"]}`,
       `--time=${time}`,
       "--backup-from=backups",
     ]);
@@ -56,7 +56,7 @@ it.for([
     const time = new Date(Date.now() + minutes * 60_000).toISOString();
     const { stderr } = await runHere([
       "restore",
-      `--discovery=${WORDS["JOIN_URL"]}`,
+      `--join-url=${WORDS["JOIN_URL"]}`,
       `--time=${time}`,
       "--backup-from=backups",
     ]);

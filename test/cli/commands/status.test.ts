@@ -11,7 +11,7 @@ import { runHere } from "../support/run-here.ts";
 const SERVICE = "http://127.0.0.1:1";
 
 function runStatus(args: readonly string[], key = KEY) {
-  return runHere(["status", "--discovery", formatJoinUrl(SERVICE, key), ...args]);
+  return runHere(["status", "--join-url", formatJoinUrl(SERVICE, key), ...args]);
 }
 
 /** The agent of a healthy cluster of one. */

@@ -21,6 +21,9 @@ test.each([
   ["node --enable-pp", []],
   ["discover --token", []],
   ["new --size ", []],
+  ["backup f", ["fetch"]],
+  ["up k", ["kill"]],
+  ["up kill l", ["leader"]],
   ["completion z", ["zsh"]],
   ["completion zsh ", []],
   ["docs cluster/lo", ["cluster/lost-quorum"]],
@@ -29,7 +32,7 @@ test.each([
   expect(await listCompletions(line)).toEqual(words);
 });
 
-test.each(["serve --data-dir ", "serve --cert-file=", "backup ", "ctl snapshot save b", "join -- e"])(
+test.each(["serve --data-dir ", "serve --cert-file=", "backup fetch ", "ctl snapshot save b", "join -- e"])(
   "quorate %s is completed with file names",
   async (line) => {
     expect(await listCompletions(line)).toBeUndefined();

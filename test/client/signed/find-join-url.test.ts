@@ -19,12 +19,13 @@ test("the flag beats the file, which beats the variables, which beat the package
   const unit = writeFile(UNIT);
   const secretFile = writeFile(`${JOIN_URL}\n`);
   const variables = { QUORATE_JOIN_URL: "ours", ETCD_DISCOVERY: "etcd" };
-  expect(findJoinUrl({ discovery: "flag", secretFile }, variables, unit)).toBe("flag");
-  expect(findJoinUrl({ discovery: "", secretFile }, variables, unit)).toBe(JOIN_URL);
+  expect(findJoinUrl({ joinUrl: "flag", secretFile }, variables, unit)).toBe("flag");
+  expect(findJoinUrl({ joinUrl: "", secretFile }, variables, unit)).toBe(JOIN_URL);
   expect(findJoinUrl({}, variables, unit)).toBe("ours");
   expect(findJoinUrl({}, { ETCD_DISCOVERY: "etcd" }, unit)).toBe("etcd");
   expect(findJoinUrl({}, {}, unit)).toBe("unit");
   expect(findJoinUrl({}, {}, writeFile(`QUORATE_SECRET_FILE=${secretFile}`))).toBe(JOIN_URL);
+  expect(findJoinUrl({}, {}, writeFile(`QUORATE_DISCOVERY=${JOIN_URL}`))).toBe(JOIN_URL);
   expect(findJoinUrl({}, {}, `${unit}.missing`)).toBeUndefined();
 });
 

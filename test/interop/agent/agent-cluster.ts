@@ -106,8 +106,14 @@ export class AgentCluster implements Operator {
     for (const authority of this.#authorities) authority.issue("member", days);
   }
 
+  /** @param command One or more words, such as "backup now". */
   operate(command: string, ...flags: readonly string[]): Promise<Finished> {
-    return this.#lab.run(QUORATE, [command, `--discovery=${this.joinUrl}`, ...this.#operatorFlags, ...flags]);
+    return this.#lab.run(QUORATE, [
+      ...command.split(" "),
+      `--join-url=${this.joinUrl}`,
+      ...this.#operatorFlags,
+      ...flags,
+    ]);
   }
 
   etcdctl({ clientUrl }: Member, ...args: readonly string[]): Promise<string> {

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import { isJoinUrl, isSigned, toPageUrl } from "#client/signed/join-url.ts";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -24,10 +24,15 @@ export function toMemberCommand({ etcd, command = [] }: EtcdBinaries): readonly 
   return [etcd === QUORATE ? "quorate" : etcd, ...command];
 }
 
+/** Returns the flag of `quorate join` for a URL, which depends on the kind of its token. */
+export function chooseUrlFlag(url: string): string {
+  return isSigned(url) ? "--join-url" : "--discovery";
+}
+
 export function withAgent(etcd: EtcdBinaries, joinUrl: string, replaceAfter = "1s"): EtcdBinaries {
   const command = [
     "join",
-    "--discovery",
+    chooseUrlFlag(joinUrl),
     joinUrl,
     `--replace-after=${replaceAfter}`,
     "--",

@@ -67,7 +67,8 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       `--listen-client-urls=${served}`,
       `--advertise-client-urls=${served}`,
     ];
-    const discovery = `--discovery=${/^(?:https|quorate):\/\/\S+$/m.exec(created.output)?.[0]}`;
+    const flag = kind === "signed" ? "--join-url" : "--discovery";
+    const discovery = `${flag}=${/^(?:https|quorate):\/\/\S+$/m.exec(created.output)?.[0]}`;
     const command =
       kind === "signed"
         ? ["join", discovery, ...files, `--agent-port=${await getFreePort()}`, "--", "quorate", "node"]

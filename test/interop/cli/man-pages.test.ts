@@ -25,7 +25,8 @@ test("the man pages pass mandoc and groff, and man shows every flag and example 
     const text = shown.get(page) ?? "";
     expect(text).toMatch(new RegExp(`^${page.toUpperCase()}\\(1\\)`));
     expect(text).not.toMatch(/warning: |\\f[BR]/);
-    const lines = subcommands === undefined ? examples.flatMap((example) => example.split("\n")) : [];
+    const runsItself = subcommands === undefined || name === "quorate up";
+    const lines = runsItself ? examples.flatMap((example) => example.split("\n")) : [];
     const typed = [
       ...lines.filter((line) => line !== name),
       ...Object.keys(mergeFlagGroups(flags)).map((flag) => `--${flag}`),

@@ -56,6 +56,7 @@ test("without arguments or variables, every flag has its default", () => {
       store: "sqlite",
     },
     given: new Set(),
+    typed: new Set(),
     rest: [],
     help: false,
   });

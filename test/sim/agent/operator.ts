@@ -137,12 +137,12 @@ export class Operator implements Computer {
     return assessCluster(survey, hints);
   }
 
-  /** `quorate backup --now`. A failure leaves the result empty. */
+  /** `quorate backup now`. A failure leaves the result empty. */
   async backUpNow(): Promise<CollectedBackups> {
     const world = this.#world;
     const check = watchRequest(world);
     let result: CollectedBackups = { backups: [], warnings: [] };
-    await this.#run("backup --now", async (process) => {
+    await this.#run("backup now", async (process) => {
       const { survey, hints } = await this.#survey(process, []);
       const { signal } = new AbortController();
       result = await backUpNow(world.network.openAgents(process), toClusterStatus(survey, hints), signal);
@@ -163,7 +163,7 @@ export class Operator implements Computer {
     });
   }
 
-  /** `quorate token resize` */
+  /** `quorate resize` */
   resize(size: number): Promise<CommandResult["error"]> {
     const world = this.#world;
     world.size = size;

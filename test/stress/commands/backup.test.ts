@@ -1,4 +1,4 @@
-/** `quorate backup --from`, and the flags for backups. */
+/** `quorate backup list` and `fetch`, and the flags for backups. */
 
 import { existsSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,19 +29,19 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
     newest = await store.save(info, [Buffer.from(`data ${revision}`)], 3);
   }
   truncateSync(join(folder, newest), 50);
-  const backup = (...args: string[]) =>
-    quorate(["backup", "--from", folder, "--discovery", makeJoinUrl(key), ...args]);
+  const backup = (action: string, ...args: string[]) =>
+    quorate(["backup", action, "--backup-from", folder, "--join-url", makeJoinUrl(key), ...args]);
   const first = join(folder, "1.db");
   const second = join(folder, "2.db");
   const none = join(folder, "none.db");
   const leftByKill = join(folder, "tmp12345678-2.db");
   writeFileSync(leftByKill, "dat");
   const [listed, fetched, , foreign, mistimed] = await Promise.all([
-    backup(),
-    backup(second),
-    backup("--time=2026-01-01T00:00:00Z", first),
-    backup("--discovery", makeJoinUrl(new TokenKey()), none),
-    backup("--time=yesterday", none),
+    backup("list"),
+    backup("fetch", second),
+    backup("fetch", "--time=2026-01-01T00:00:00Z", first),
+    backup("fetch", "--join-url", makeJoinUrl(new TokenKey()), none),
+    backup("fetch", "--time=yesterday", none),
   ]);
   expect(listed.stdout.split("\n")).toEqual([
     "TIME                  SIZE  GENERATION  REVISION",
@@ -56,11 +56,12 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   expect(existsSync(leftByKill)).toBe(false);
   expect([foreign.code, existsSync(none)]).toEqual([1, false]);
   expect(foreign.stderr).toContain("has no backup of this cluster");
-  expect(mistimed.stderr).toContain("from yesterday; omit --time and FILE to list the times");
+  expect(mistimed.stderr).toContain("from yesterday; `quorate backup list` shows the times");
 });
 
 test.for([
-  ["backup --discovery http://127.0.0.1:1/a saved.db", "missing --now, --list or --from"],
+  ["backup fetch saved.db", "--backup-from is missing"],
+  ["backup fetch --backup-from backups", "FILE is missing"],
   ["backup --to backups --keep 14", "use `quorate registry backup`"],
   ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
@@ -91,7 +92,7 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
     const folder = createTemporaryFolder();
     const store = new BackupStore(await openDestination(folder), format);
     await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
-    expect((await quorate(["registry", "backup", "--from", folder], { env })).stdout).toMatch(
+    expect((await quorate(["registry", "backup", "--backup-from", folder], { env })).stdout).toMatch(
       /^TIME +SIZE\n2026-01-01/,
     );
   }

@@ -78,7 +78,7 @@ test("registry copy says how to decrypt an encrypted backup", async () => {
   const encrypted = join(folder, "discovery-1.backup");
   writePrivateFile(encrypted, "ciphertext");
   const { stderr } = await quorate(["registry", "copy", `--from=${encrypted}`, `--to=${folder}/data`]);
-  expect(stderr).toContain(`quorate registry backup --from ${folder} --secret-file`);
+  expect(stderr).toContain(`quorate registry backup --backup-from ${folder} --secret-file`);
 });
 
 test("a backup without keys restores, and the service warns of its new admin key", async () => {

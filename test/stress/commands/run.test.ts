@@ -133,6 +133,6 @@ test("up ignores the service's QUORATE_DATA and the variables of a Kubernetes Se
     QUORATE_PORT: "tcp://10.0.0.11:8087",
     QUORATE_SERVICE_HOST: "10.0.0.11",
   };
-  const { stderr } = await quorate(["up", "--kill=leader"], { env });
+  const { stderr } = await quorate(["up", "kill", "leader"], { env });
   expect(stderr).toMatch(/^quorate: no `quorate up` is running in quorate-up;/);
 });

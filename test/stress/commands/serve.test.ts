@@ -234,7 +234,7 @@ test("a running service's registry is backed up, and restored as `quorate regist
 
   expect(await quorate(["registry", "backup", "--data", data])).toMatchObject({
     code: 2,
-    stderr: "quorate: missing FILE, --to or --from; see `quorate registry backup --help`\n",
+    stderr: "quorate: missing FILE, --to or --backup-from; see `quorate registry backup --help`\n",
   });
 });
 

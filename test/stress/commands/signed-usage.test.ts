@@ -21,29 +21,29 @@ test.for([
   ["new --founding-window 1h", 2, "needs --signed"],
   ["new --signed --member a=http://a:2380", 2, "cannot declare members"],
   ["new --signed --owner-key-file owner.key", 2, "has no owner key"],
-  ["adopt --discovery JOIN_URL", 2, "--endpoints is missing"],
-  ["adopt --discovery= --endpoints a:2379", 2, "it is empty"],
+  ["adopt --join-url JOIN_URL", 2, "--endpoints is missing"],
+  ["adopt --join-url= --endpoints a:2379", 2, "it is empty"],
   ["status JOIN_URL", 2, "put the join URL in QUORATE_JOIN_URL"],
-  ["join --discovery JOIN_URL -- --name a", 2, "quorate join -- etcd FLAGS"],
+  ["join --join-url JOIN_URL -- --name a", 2, "quorate join -- etcd FLAGS"],
   ["adopt", 2, "set QUORATE_JOIN_URL instead"],
   ["adopt --delete-backups backups", 2, "needs --finish"],
-  ["adopt --finish --discovery JOIN_URL", 2, "QUORATE_PREVIOUS_JOIN_URL"],
-  ["adopt --endpoints a:2379 --yes", 2, "--yes needs --discovery"],
-  ["adopt --endpoints a:2379 --discovery OPEN_URL", 2, "leave it out to get a join URL"],
-  ["adopt --endpoints a:2379 --discovery JOIN_URL --server http://b", 2, "change the server in --discovery"],
+  ["adopt --finish --join-url JOIN_URL", 2, "QUORATE_PREVIOUS_JOIN_URL"],
+  ["adopt --endpoints a:2379 --yes", 2, "--yes needs --join-url"],
+  ["adopt --endpoints a:2379 --join-url OPEN_URL", 2, "leave it out to get a join URL"],
+  ["adopt --endpoints a:2379 --join-url JOIN_URL --server http://b", 2, "change the server in --join-url"],
   ["recover", 2, "the join URL is missing"],
-  ["recover --discovery OPEN_URL", 2, "cluster/force-new-cluster"],
+  ["recover --join-url OPEN_URL", 2, "cluster/force-new-cluster"],
   ["leave --name a", 2, "the join URL is missing"],
-  ["leave --discovery JOIN_URL", 2, "--name is missing"],
-  ["leave --discovery OPEN_URL --name a", 2, "quorate adopt"],
-  ["leave --discovery JOIN_URL --name=", 2, "--name is empty"],
-  ["credentials --discovery JOIN_URL", 2, "--dir is missing"],
-  ["credentials --discovery OPEN_URL --dir app", 2, "quorate pki"],
-  ["backup --list snapshot.db", 2, "--list cannot be combined"],
+  ["leave --join-url JOIN_URL", 2, "--name is missing"],
+  ["leave --join-url OPEN_URL --name a", 2, "quorate adopt"],
+  ["leave --join-url JOIN_URL --name=", 2, "--name is empty"],
+  ["credentials --join-url JOIN_URL", 2, "--dir is missing"],
+  ["credentials --join-url OPEN_URL --dir app", 2, "quorate pki"],
+  ["backup list snapshot.db", 2, 'unexpected argument "snapshot.db"'],
   ["join --discovery OPEN_URL --discovery-fallback wait -- etcd", 2, "wait needs a join URL"],
-  ["token resize OPEN_URL 5", 2, "quorate adopt"],
-  ["token resize 5 JOIN_URL", 2, "expected a number of members"],
-  ["backup --from backups --discovery JOIN_URL EXISTING", 1, "exists; move it away"],
+  ["resize 5 --join-url OPEN_URL", 2, "quorate adopt"],
+  ["resize JOIN_URL", 2, "expected a number of members"],
+  ["backup fetch --backup-from backups --join-url JOIN_URL EXISTING", 1, "exists; move it away"],
   ["token delete BARE_URL", 1, "page was given in place of the join URL"],
   ["token show JOIN_URL", 2, "missing --access-key-file"],
   ["discover --discovery JOIN_URL", 1, "quorate join"],
@@ -68,7 +68,7 @@ test("--timeout ends a shrink whose members do not answer", async () => {
   const service = await serveHttp((_request, response) => response.end(state));
   onTestFinished(service.close);
   const joinUrl = formatJoinUrl(service.url, KEY);
-  expect(await quorate(["token", "resize", joinUrl, "1", "--timeout=1s"])).toMatchObject({
+  expect(await quorate(["resize", "1", "--join-url", joinUrl, "--timeout=1s"])).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/not finished after 1s: .*127\.0\.0\.1:\d+/),
   });
@@ -80,7 +80,7 @@ test("leave names the agents that it was waiting for at its timeout", async () =
   onTestFinished(() => void silent.close());
   const machine = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
   const joinUrl = formatJoinUrl("http://127.0.0.1:1", KEY);
-  const flags = [`--discovery=${joinUrl}`, `--machine=${machine}`, "--name=a", "--timeout=1s"];
+  const flags = [`--join-url=${joinUrl}`, `--machine=${machine}`, "--name=a", "--timeout=1s"];
   expect(await quorate(["leave", ...flags])).toMatchObject({
     code: 1,
     stderr: expect.stringContaining(`not finished after 1s: still waiting for the agents at ${machine}`),

@@ -119,7 +119,7 @@ export async function startAgent(): Promise<Server> {
   const [port, otherPort] = [await getFreePort(), await getFreePort()];
   const program = run([
     "join",
-    `--discovery=${joinUrl}`,
+    `--join-url=${joinUrl}`,
     `--agent-port=${port}`,
     `--listen-status=127.0.0.1:${otherPort}`,
     "--",

@@ -14,7 +14,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
   test("--exec gives each of two commands its own cluster, standard output and exit code", async () => {
     const scratch = useScratch();
     const command = (value: string): string =>
-      `Q='${QUORATE}'; "$Q" ctl put a ${value} && "$Q" up --kill leader && "$Q" up --start infra1 && ` +
+      `Q='${QUORATE}'; "$Q" ctl put a ${value} && "$Q" up kill leader && "$Q" up start infra1 && ` +
       `"$Q" ctl get a --print-value-only && echo "$ETCD_DISCOVERY" && exit ${value}`;
     const outcomes = await Promise.all(["3", "4"].map((value) => quorate([...UP, "--exec", command(value)])));
     for (const [at, { code, stdout, stderr }] of outcomes.entries()) {
@@ -39,7 +39,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     expect(listLeftovers(scratch)).toEqual([]);
   });
 
-  test("--json prints one line, and --kill finds the temporary cluster of its working directory", async () => {
+  test("--json prints one line, and `up kill` finds the temporary cluster of its working directory", async () => {
     const scratch = useScratch();
     const up = spawn(QUORATE, [...UP, "--json"], { stdio: ["ignore", "pipe", "inherit"] });
     onTestFinished(() => void up.kill("SIGKILL"));
@@ -51,11 +51,27 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     const { endpoints, members, url } = JSON.parse(lines[0] ?? "") as Record<string, unknown[]>;
     expect(members).toEqual([{ name: "infra1", clientUrl: endpoints?.[0], isProxy: false }]);
     expect((await fetch(String(url))).status).toBe(200);
-    expect((await quorate(["up", "--kill=leader"])).stdout).toBe("infra1 killed\n");
+    expect((await quorate(["up", "kill", "leader"])).stdout).toBe("infra1 killed\n");
     up.kill("SIGINT");
     expect(await once(up, "close")).toEqual([0, null]);
     expect(lines).toHaveLength(1);
     expect(listLeftovers(scratch)).toEqual([]);
+  });
+
+  test("status follows the cluster from healthy to down, inside --exec and by its directory", async () => {
+    const dataDir = join(useScratch(), "cluster");
+    const command = `Q='${QUORATE}'; "$Q" status; echo "code $?"; "$Q" up kill infra1
+      QUORATEUP_DIR= "$Q" status --data-dir '${dataDir}' --json; echo "code $?"`;
+    const { stdout } = await quorate([...UP, "--data-dir", dataDir, "--exec", command]);
+    const [, json = ""] =
+      /\ninfra1 +leader .*\n\nThe local cluster in \S+ is healthy\.\ncode 0\ninfra1 killed\n([^]*)code 4\n$/.exec(
+        stdout,
+      ) ?? [];
+    expect(json, stdout).not.toBe("");
+    expect(JSON.parse(json)).toMatchObject({
+      state: "down",
+      machines: [{ name: "discovery" }, { name: "infra1", role: "ended" }],
+    });
   });
 
   test("--rm deletes only the cluster's own files from a --data-dir, whatever its name", async () => {
@@ -64,7 +80,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     const link = join(scratch, "a #1?");
     mkdirSync(real);
     symlinkSync(real, link);
-    const command = `: > '${link}/notes.txt'; '${QUORATE}' up --kill infra1/x; '${QUORATE}' up --kill infra1`;
+    const command = `: > '${link}/notes.txt'; '${QUORATE}' up kill infra1/x; '${QUORATE}' up kill infra1`;
     const { stdout, stderr } = await quorate([...UP, "--rm", "--data-dir", link, "--exec", command]);
     expect(stderr).toContain('unknown name "infra1/x"');
     expect(stdout).toBe("infra1 killed\n");

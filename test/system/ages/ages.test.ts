@@ -188,9 +188,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     await eventually("the signed cluster's names resolve", async () => {
       return (await site.resolvePeers(signedDomain, "etcd-server-ssl")).length === 1 || undefined;
     });
-    expect(await site.ok(QUORATE, "ctl", `--discovery=${joinUrl}`, ...PATIENT[3], "put", "a", "b")).toBe(
-      "OK",
-    );
+    expect(await site.ok(QUORATE, "ctl", `--join-url=${joinUrl}`, ...PATIENT[3], "put", "a", "b")).toBe("OK");
   });
 
   test.concurrent("a signed cluster restarts, heals and keeps its backups, and an application was told to renew", async (context) => {
@@ -199,7 +197,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     const joinUrl = await createJoinUrl(site, SERVICE_URL, 3);
     const operator = {
       operate: (command: string, ...flags: readonly string[]) =>
-        site.run(QUORATE, command, `--discovery=${joinUrl}`, ...flags),
+        site.run(QUORATE, command, `--join-url=${joinUrl}`, ...flags),
     };
     const backups = join(site.lab.dir, "backups");
     mkdirSync(backups);
@@ -213,7 +211,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     for (const name of ["a", "b", "c"]) await site.getMachine(name).program.waitForOutput(READY);
     await awaitReport(site, joinUrl, 0);
     await awaitBackup(backups, 1);
-    await site.ok(QUORATE, "ctl", `--discovery=${joinUrl}`, ...PATIENT[3], "put", "greeting", "hello");
+    await site.ok(QUORATE, "ctl", `--join-url=${joinUrl}`, ...PATIENT[3], "put", "greeting", "hello");
     const issue = () => operator.operate("credentials", "--name=app", "--dir=app");
     expectExit(await issue(), 0, new RegExp(`renew it before ${site.formatDay(LIFETIME.certificate)}`));
 

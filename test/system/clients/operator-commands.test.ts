@@ -20,8 +20,8 @@ test("ctl, backup, restore, resize and leave need only the join URL, also with u
   const operator = { operate: (...words: string[]) => run(words.join(" ")) };
   expect(await ok("ctl --command-timeout=1m put greeting hello")).toMatch(/^OK$/m);
   await awaitBackup(join(lab.dir, "backups"), 1);
-  expect(await ok("backup --list")).toMatch(/^TIME .* MACHINES\n.* infra1,infra2,infra3$/m);
-  expect(await ok("backup --from=backups fetched.db")).toContain("saved at fetched.db");
+  expect(await ok("backup list")).toMatch(/^TIME .* MACHINES\n.* infra1,infra2,infra3$/m);
+  expect(await ok("backup fetch --backup-from=backups fetched.db")).toContain("saved at fetched.db");
   expect(await ok("restore --time=latest --yes")).toContain("has 3 of 3 members");
   expect(await ctl("put greeting again")).toBe("OK");
   await ctl("user add root --no-password");
@@ -37,7 +37,7 @@ test("ctl, backup, restore, resize and leave need only the join URL, also with u
 
   expect(await ok("leave", { ETCD_DATA_DIR: "infra1.etcd" })).toContain("Removed infra1");
   expect(await ok("leave", { ETCD_DATA_DIR: "infra1.etcd" })).toContain("is not a member");
-  expect(await ok("token resize 1")).toContain("Removed infra3");
+  expect(await ok("resize 1")).toContain("Removed infra3");
   expect(await ctl("member list")).toMatch(/^\w+, started, infra2, .*$/);
 });
 
@@ -83,9 +83,9 @@ test("with the operator's own CA, errors name the flags, and root on a member ne
     expectExit(await run(line, cluster.credentials), code, /OK|not a member/);
     expectExit(await run(line, onMember), code, /OK|not a member/);
   }
-  for (const line of ["status", "backup --list", "recover --wait=1ms"])
+  for (const line of ["status", "backup list", "recover --wait=1ms"])
     expectExit(await run(line), 1, /--peer-cert/);
-  expectExit(await run("backup --list", onMember), 1, /list no backup.*--backup-to/);
+  expectExit(await run("backup list", onMember), 1, /list no backup.*--backup-to/);
   await eventually(
     "the report tells the protection",
     async () =>

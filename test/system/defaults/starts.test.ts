@@ -83,7 +83,7 @@ test("an empty database on a small disk is backed up, and the old backups are th
     format.formatName({ ...first, time: Date.parse(time) }),
   );
   for (const name of old) writeFileSync(join(folder, name), "");
-  expect(await cluster.operate("backup", "--now")).toMatchObject({ code: 0 });
+  expect(await cluster.operate("backup", "now")).toMatchObject({ code: 0 });
   await expect
     .poll(() => readdirSync(folder).toSorted())
     .toEqual([old[0], old[2], expect.not.stringContaining("-2020")]);

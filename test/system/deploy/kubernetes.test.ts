@@ -130,7 +130,7 @@ test("Kubernetes accepts the manifests under strict validation, and creates the 
 
   // The API server and the controllers keep running. The pods below appear only if their watches survive.
   await other.program.stop("SIGKILL");
-  await lab.ok(QUORATE, ["recover", "--discovery", joinUrl, "--yes", "--gone=other"], { place });
+  await lab.ok(QUORATE, ["recover", "--join-url", joinUrl, "--yes", "--gone=other"], { place });
   await eventually(
     "the API server's cache has the new revisions",
     async () =>

@@ -54,7 +54,7 @@ test("the page's command adds a member that rejects clients without a certificat
   const [a] = await cluster.found(["a"]);
   const page = await readHealthyPage(cluster);
   expect(new Set(page.match(/_etcd-[\w-]+/g))).toEqual(new Set(["_etcd-server-ssl", "_etcd-client-ssl"]));
-  await lab.ok(QUORATE, ["token", "resize", cluster.joinUrl, "2"]);
+  await lab.ok(QUORATE, ["resize", "2", "--join-url", cluster.joinUrl]);
 
   const [line = ""] = /QUORATE_JOIN_URL=\S+ quorate join[^<]*/.exec(page) ?? [];
   const command = line.replaceAll("&#39;", "'").replace("SECRET", new URL(cluster.joinUrl).username);

@@ -90,7 +90,7 @@ test("doctor reports each difference between a signed token and its cluster, and
     },
     { code: "token_learner" },
   ]);
-  await adopt(`--discovery=${url}`);
+  await adopt(`--join-url=${url}`);
   expect(listCodes(await examineToken([url]))).toEqual(["token_learner"]);
 
   const list = [`--initial-cluster=b=${first.peerUrl}`, "--initial-cluster-token=restored"];
@@ -100,8 +100,8 @@ test("doctor reports each difference between a signed token and its cluster, and
   expect(await examineToken([url])).toMatchObject([
     { code: "token_other_cluster", fix: containing("--yes") },
   ]);
-  await adopt(`--discovery=${url}`, "--yes");
-  await lab.ok(QUORATE, ["token", "resize", url, "3"]);
+  await adopt(`--join-url=${url}`, "--yes");
+  await lab.ok(QUORATE, ["resize", "3", "--join-url", url]);
   const vacancies = (await examine([url])).filter(({ code }) => code === "vacancy");
   expect(vacancies).toMatchObject([{ fix: containing("on 2 more machines") }]);
 
@@ -136,7 +136,7 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     async () => observe(await examine([url])).length === 0 || undefined,
   );
   expect(await examine(unit)).toEqual([]);
-  for (const target of [[url], [`--discovery=${url}`], [`--secret-file=${file}`], unit])
+  for (const target of [[url], [`--join-url=${url}`], [`--secret-file=${file}`], unit])
     expect((await lab.run(QUORATE, ["doctor", ...target])).output).toContain("agents: a answered");
 
   const spare = buildMemberCommand({
@@ -149,8 +149,8 @@ test("doctor follows a unit with --secret-file from the founding to the first re
     [["quorate", ...join, ...spare], "token_full"],
     [["quorate", ...join, "quorate", "node", ...spare.slice(1)], "token_full"],
     [["quorate", "node", ...spare.slice(1), `--discovery=${url}`], "token_needs_join"],
-    [["quorate", "join", `--discovery=${bare}`, "--", ...spare], "token_secret"],
-    [["quorate", "join", `--discovery=${url}x`, "--", ...spare], "token_secret"],
+    [["quorate", "join", `--join-url=${bare}`, "--", ...spare], "token_secret"],
+    [["quorate", "join", `--join-url=${url}x`, "--", ...spare], "token_secret"],
     [["quorate", "join", "--secret-file=%d/secret", "--", ...spare], "secret_not_visible"],
     [["quorate", "join", url, "--", ...spare], "flags_refused"],
     [[...spare, `--discovery=${url}`], "token_needs_join"],

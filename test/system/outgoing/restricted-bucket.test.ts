@@ -38,7 +38,14 @@ test("--backup-keep all needs no permission to delete", async (context) => {
   const { program } = await startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags: [], env });
   await program.waitForOutput(/(saved a backup.*){3}/s);
   expect(program.output).not.toMatch(/the backup failed|Access Denied/);
-  const listing = await lab.ok(QUORATE, ["backup", "--from", s3.bucket, "--discovery", joinUrl]);
+  const listing = await lab.ok(QUORATE, [
+    "backup",
+    "list",
+    "--backup-from",
+    s3.bucket,
+    "--join-url",
+    joinUrl,
+  ]);
   expect(listing.match(/^20\d\d-/gm)?.length).toBeGreaterThanOrEqual(3);
 });
 
@@ -57,7 +64,14 @@ test("an endless listing fails the backup and the commands, and the member keeps
   do expect(await etcdctl(lab, etcd, [clientUrl], "3", "put", "key", "value")).toBe("OK");
   while ((program.output.match(new RegExp(failure, "g"))?.length ?? 0) < 2);
 
-  const listed = await lab.run(QUORATE, ["backup", "--from", "s3://backups", "--discovery", joinUrl]);
+  const listed = await lab.run(QUORATE, [
+    "backup",
+    "list",
+    "--backup-from",
+    "s3://backups",
+    "--join-url",
+    joinUrl,
+  ]);
   expect(listed).toMatchObject({ code: 1, output: expect.stringContaining(TOO_LONG) as string });
 });
 
@@ -69,7 +83,7 @@ test("quorate registry backup gives up on every kind of endless response", async
   const toPage = (content: string): string => `<ListBucketResult>${content}</ListBucketResult>`;
   const fetchFrom = async (listener: RequestListener, variables = {}): Promise<string> => {
     stubAwsVariables({ AWS_ENDPOINT_URL: await serve(listener), QUORATE_SECRET: secret, ...variables });
-    const args = ["registry", "backup", "--from", "s3://backups", join(lab.dir, "registry.db")];
+    const args = ["registry", "backup", "--backup-from", "s3://backups", join(lab.dir, "registry.db")];
     const { code, output } = await lab.run(QUORATE, args);
     expect(code, `it printed: ${output}`).not.toBe(0);
     return output;

@@ -122,7 +122,7 @@ export class Users {
   async #provision(): Promise<Host> {
     const args = ({ name, dataDir, address }: Host): readonly string[] => [
       "join",
-      `--discovery=${this.#joinUrl}`,
+      `--join-url=${this.#joinUrl}`,
       "--replace-after=1s",
       "--",
       this.#etcd.etcd,

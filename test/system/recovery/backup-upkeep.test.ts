@@ -28,7 +28,7 @@ async function awaitReported(
   });
 }
 
-test("backup --now puts the last write into every destination, with TLS and users, and without the service", async (context) => {
+test("backup now puts the last write into every destination, with TLS and users, and without the service", async (context) => {
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await AgentCluster.open(lab, etcd, 3, { hasTls: true, hasUsers: true });
   const own = mkdtempSync(join(lab.dir, "own-"));
@@ -50,9 +50,19 @@ test("backup --now puts the last write into every destination, with TLS and user
   const machine = `--machine=127.0.0.1:${a.agentPort}`;
   const row = `20\\S+Z +\\S+ \\w+ +1 +${revision} +`;
   const table = new RegExp(`^TIME +SIZE +GENERATION +REVISION +MACHINES\\n${row}a,b\\n${row}c\\n$`);
-  expectExit(await cluster.operate("backup", "--now", machine), 0, table);
+  expectExit(await cluster.operate("backup now", machine), 0, table);
   for (const from of [cluster.backups, own]) {
-    expectExit(await cluster.operate("backup", `--from=${from}`, `${from}.db`), 0, /saved at/);
+    expectExit(
+      await lab.run(QUORATE, [
+        "backup",
+        "fetch",
+        `${from}.db`,
+        `--backup-from=${from}`,
+        `--join-url=${cluster.joinUrl}`,
+      ]),
+      0,
+      /saved at/,
+    );
     expect(readFileSync(`${from}.db`).includes("the last write")).toBe(true);
   }
 
@@ -62,13 +72,9 @@ test("backup --now puts the last write into every destination, with TLS and user
   };
   breakFolder(cluster.backups);
   const local = `--data-dir=${c.dataDir}`;
-  expectExit(
-    await cluster.operate("backup", "--now", local),
-    0,
-    /warning: b: cannot list .*\n20\S+Z .* c\n$/s,
-  );
+  expectExit(await cluster.operate("backup now", local), 0, /warning: b: cannot list .*\n20\S+Z .* c\n$/s);
   breakFolder(own);
-  expectExit(await cluster.operate("backup", "--now", machine), 1, /no member has taken a backup.*ENOTDIR/);
+  expectExit(await cluster.operate("backup now", machine), 1, /no member has taken a backup.*ENOTDIR/);
 });
 
 test("a changed password and a lost --backup-to make the cluster degraded, and --backup-to none does not", async (context) => {
@@ -101,7 +107,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
   await awaitFindings(cluster, ["backups_off"], `--machine=127.0.0.1:${a.agentPort}`);
   await awaitReported(cluster, ["a"], "the backups have been switched off on a");
   expectExit(await cluster.operate("doctor"), 1, /--backup-to none/);
-  expectExit(await cluster.operate("backup", "--now"), 1, /with --backup-to/);
+  expectExit(await cluster.operate("backup now"), 1, /with --backup-to/);
 
   await without.program.stop();
   await cluster.start({ ...a, env: { QUORATE_BACKUP_TO: "none" } });
@@ -116,7 +122,7 @@ test("a rehearsal with production's secret and destination leaves production's b
   const env = { ...cluster.backupEnv, QUORATE_BACKUP_INTERVAL: "2s" };
   const [a] = await cluster.found({ name: "a", env: { ...env, QUORATE_BACKUP_KEEP: "100" } });
   await cluster.put(a, "key", "production");
-  expectExit(await cluster.operate("backup", "--now"), 0, / a\n$/);
+  expectExit(await cluster.operate("backup now"), 0, / a\n$/);
   const list = (generation: number): string[] =>
     readdirSync(cluster.backups).filter(
       (name) => name.startsWith("cluster-") && name.includes(`Z-g${generation}-`),
@@ -133,7 +139,7 @@ test("a rehearsal with production's secret and destination leaves production's b
   await drill.program.waitForOutput(/waiting|cannot/);
   const restore = [
     "restore",
-    `--discovery=${isolated}`,
+    `--join-url=${isolated}`,
     `--machine=127.0.0.1:${drill.agentPort}`,
     "--time=latest",
   ];
@@ -149,15 +155,11 @@ test("a rehearsal with production's secret and destination leaves production's b
   await awaitHealthy(cluster);
 
   const file = join(lab.dir, "snapshot.db");
-  const from = `--from=${cluster.backups}`;
+  const from = `--backup-from=${cluster.backups}`;
   const doubt = /may only be a copy.*choose with --\w+ (\S+) for generation 1/s;
-  expectExit(
-    await cluster.operate("up", "--restore=latest", `--backup-to=${cluster.backups}`, "--exec=true"),
-    1,
-    doubt,
-  );
-  const [, time] = expectExit(await cluster.operate("backup", from, file), 1, doubt);
-  expectExit(await cluster.operate("backup", from, `--time=${time}`, file), 0, /saved at/);
+  expectExit(await cluster.operate("up", "--restore=latest", from, "--exec=true"), 1, doubt);
+  const [, time] = expectExit(await cluster.operate("backup fetch", from, file), 1, doubt);
+  expectExit(await cluster.operate("backup fetch", from, `--time=${time}`, file), 0, /saved at/);
   expect(readFileSync(file).includes("rehearsal")).toBe(false);
   expectExit(await cluster.operate("restore", "--time=latest", "--yes"), 0, /Done/);
   expect(await cluster.get(a, "key")).toBe("production");

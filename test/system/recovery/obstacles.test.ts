@@ -33,7 +33,7 @@ test("a cluster of one with a member that never started recovers, past a small d
   await lab.ok("rm", [filler], { place });
 
   writeFileSync(broken, "the binary is broken\n");
-  const interrupted = lab.start("recover", QUORATE, ["recover", `--discovery=${cluster.joinUrl}`, "--yes"]);
+  const interrupted = lab.start("recover", QUORATE, ["recover", `--join-url=${cluster.joinUrl}`, "--yes"]);
   await a.program.waitForOutput(/recovering the cluster/);
   expect(await interrupted.stop("SIGINT")).toMatchObject({ signal: "SIGINT" });
   expect(interrupted.output).toContain("a goes on without this command");
@@ -55,8 +55,7 @@ test("expired certificates are named in the status and the log, and are not take
   const cluster = await AgentCluster.open(lab, etcd, 3, { hasTls: true });
   const [a] = await cluster.found({ name: "a" }, { name: "b" }, { name: "c" });
   const { clusterId } = await awaitHealthy(cluster);
-  const withSecretAlone = (...args: string[]) =>
-    lab.run(QUORATE, [...args, `--discovery=${cluster.joinUrl}`]);
+  const withSecretAlone = (...args: string[]) => lab.run(QUORATE, [...args, `--join-url=${cluster.joinUrl}`]);
   expectExit(await withSecretAlone("status"), 1, /no agent has answered.*--peer-cacert/s);
 
   cluster.reissueCertificates(-1);
@@ -79,7 +78,7 @@ test("a machine that a shrink has removed stays out of the recovered cluster", a
   const [lab, etcd] = openLab(context, etcd35);
   const cluster = await AgentCluster.open(lab, etcd, 3);
   const founders = await cluster.found({ name: "a" }, { name: "b" }, { name: "c" });
-  await lab.ok(QUORATE, ["token", "resize", cluster.joinUrl, "2"]);
+  await lab.ok(QUORATE, ["resize", "2", "--join-url", cluster.joinUrl]);
   const { members } = await cluster.service.status(cluster.joinUrl);
   const [survivor, victim] = founders.filter((each) => members.some(({ name }) => name === each.name));
   const removed = founders.find((each) => each !== survivor && each !== victim);

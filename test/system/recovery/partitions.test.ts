@@ -157,7 +157,7 @@ test("a forged report that replaces the cluster neither stops a member nor holds
   expect(a.program.children).toContain(pid);
   expect(await cluster.get(b, "key")).toBe("kept");
   expectExit(await cluster.operate("status"), 1, /quorate adopt/);
-  await lab.ok(QUORATE, ["adopt", `--discovery=${cluster.joinUrl}`, `--endpoints=${a.clientUrl}`, "--yes"], {
+  await lab.ok(QUORATE, ["adopt", `--join-url=${cluster.joinUrl}`, `--endpoints=${a.clientUrl}`, "--yes"], {
     env: cluster.credentials,
   });
   expect(await awaitHealthy(cluster)).toMatchObject({ clusterId: real.clusterId });

@@ -55,11 +55,11 @@ test.for([
     const put = await etcdctl(lab, etcd, urls, "3", "put", "key", "after the death", "-w", "json");
     const { revision } = (JSON.parse(put) as { header: { revision: number } }).header;
     const backup = (...args: string[]): Promise<string> =>
-      lab.ok(QUORATE, ["backup", "--from", to, "--discovery", joinUrl, ...args], { env: s3.env });
+      lab.ok(QUORATE, ["backup", ...args, "--backup-from", to, "--join-url", joinUrl], { env: s3.env });
     const newest = /^TIME +SIZE +GENERATION +REVISION\n20\S+Z +\S+ \w+ +1 +(\d+)$/m;
     await eventually(
       "a backup has the write",
-      async () => Number(newest.exec(await backup())?.[1]) >= revision || undefined,
+      async () => Number(newest.exec(await backup("list"))?.[1]) >= revision || undefined,
       SLOW_POLL_MS,
     );
     // Retention would otherwise remove the backup between its listing and its download.
@@ -67,7 +67,7 @@ test.for([
 
     const file = join(lab.dir, "snapshot.db");
     const dataDir = join(lab.dir, "restored");
-    expect(await backup(file)).toMatch(/^Backup of 20\S+Z saved at /);
+    expect(await backup("fetch", file)).toMatch(/^Backup of 20\S+Z saved at /);
     await lab.ok(findEtcdutl(etcd, utility), ["snapshot", "restore", file, "--data-dir", dataDir]);
     const restored = await startMember(lab, etcd, { name: "default", dataDir, flags: [] });
     await restored.program.waitForOutput(READY);

@@ -110,7 +110,7 @@ export class Fleet {
 
   /** Creates a machine with a new name, a new address and an empty disk. */
   async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
-    const joining = [`--discovery=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
+    const joining = [`--join-url=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
     const command = ["join", ...joining, "--", ...toMemberCommand(kind)];
     const args = (each: Host): readonly string[] => [...command, ...this.#buildFlags(each)];
     const host = new Host(this.#lab, this.hub, ++this.#hosts, {
@@ -194,7 +194,7 @@ export class Fleet {
         ? []
         : [`--peer-cacert=${tls.ca}`, `--peer-cert=${tls.cert}`, `--peer-key=${tls.key}`];
     this.typed.push(["quorate", command, ...flags].join(" "));
-    return this.run(command, `--discovery=${this.url}`, ...files, ...flags);
+    return this.run(command, `--join-url=${this.url}`, ...files, ...flags);
   }
 
   /** Runs `quorate`, which must succeed, and notes the command. */
@@ -300,7 +300,7 @@ function buildTlsFlags({ ca, cert, key }: Tls): readonly string[] {
 
 async function deriveCredentials(lab: Lab, hub: Place, joinUrl: string): Promise<Tls> {
   const dir = join(lab.dir, "application");
-  await lab.ok(QUORATE, ["credentials", `--discovery=${joinUrl}`, `--dir=${dir}`, "--wait=0s"], {
+  await lab.ok(QUORATE, ["credentials", `--join-url=${joinUrl}`, `--dir=${dir}`, "--wait=0s"], {
     place: hub,
   });
   return { ca: join(dir, "ca.pem"), cert: join(dir, "cert.pem"), key: join(dir, "key.pem") };

@@ -90,7 +90,7 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
     ]);
 
   hosts = await recorder.record("grow to 5", async () => {
-    await fleet.type(["token", "resize", fleet.url, "5"]);
+    await fleet.type(["resize", "5", "--join-url", fleet.url]);
     return [...hosts, await boot(), await boot()];
   });
   if (options.needsSnapshots)
@@ -100,7 +100,7 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
   const successor = await boot();
   await successor.program.waitForOutput(WAITS);
   const leaving = await fleet.findLeader(hosts);
-  const leave = ["leave", "--discovery", fleet.url, "--name", leaving.name];
+  const leave = ["leave", "--join-url", fleet.url, "--name", leaving.name];
   hosts = await recorder.record("the leader leaves", async () => {
     doesNotMatch(await fleet.type(leave), /answers as/);
     return [...without(leaving), successor];
@@ -112,7 +112,7 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
   await spare.program.waitForOutput(WAITS);
   const five = hosts;
   hosts = await recorder.record("shrink to 3", async () => {
-    await fleet.type(["token", "resize", fleet.url, "3"]);
+    await fleet.type(["resize", "3", "--join-url", fleet.url]);
     const lists = five.map((host) =>
       eventually("three are left", async () => isThree(await fleet.listMembers(host))),
     );

@@ -112,7 +112,7 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
   await Promise.all([victim.destroy(), other.crash()]);
   const newcomer = await fleet.boot(etcd, HASTY);
   const [left] = await Promise.all([
-    fleet.run("leave", "--discovery", fleet.url, "--name", victim.name, "--timeout=1s"),
+    fleet.run("leave", "--join-url", fleet.url, "--name", victim.name, "--timeout=1s"),
     newcomer.program.waitForOutput(/waiting to join.*has no leader/),
   ]);
   expect(left).toMatchObject({ code: 1, output: containing("1s") });
@@ -124,7 +124,7 @@ test("a newcomer waits during a lost quorum, says so, and continues afterwards",
 test("a member may not leave while another is down", async (context) => {
   const { fleet, leader, victim, other, before, settleWith } = await open(context);
   await victim.crash();
-  const leave = ["leave", "--discovery", fleet.url, "--name", other.name];
+  const leave = ["leave", "--join-url", fleet.url, "--name", other.name];
   expect(await fleet.run(...leave, "--timeout=5s")).toMatchObject({
     code: 1,
     output: containing("is not healthy, so without"),
@@ -218,13 +218,13 @@ test("neither a join URL without credentials nor a URL without its secret change
   const intruder = await fleet.boot(etcd, HASTY);
   expect(await intruder.program.waitForExit()).toMatchObject({ code: 1 });
   expect(intruder.program.output).toContain("denies access");
-  expect(await fleet.run("token", "resize", withoutSecret(fleet.url), "5")).toMatchObject({
+  expect(await fleet.run("resize", "5", "--join-url", withoutSecret(fleet.url))).toMatchObject({
     code: 1,
     output: containing("in place of the join URL"),
   });
   for (const command of [
-    `leave --discovery ${fleet.url} --name ${victim.name}`,
-    `token resize ${fleet.url} 1`,
+    `leave --join-url ${fleet.url} --name ${victim.name}`,
+    `resize 1 --join-url ${fleet.url}`,
   ])
     expect(await fleet.run(...command.split(" "))).toMatchObject({
       code: 1,

@@ -50,7 +50,7 @@ test("a skipped step and swapped join URLs get advice that works, and a machine 
   const another = await site.createJoinUrl([old], "adopt", `--machine=${site.getAddress(1)}`);
   expect(await site.readReport(another)).toMatchObject({ size: 3, succeeds: expect.any(String) });
   expect(
-    await site.ok([""], "adopt", `--discovery=${old}`, `--endpoints=${site.getAddress(1)}:2379`),
+    await site.ok([""], "adopt", `--join-url=${old}`, `--endpoints=${site.getAddress(1)}:2379`),
   ).toContain("m1, m2, m3");
 });
 

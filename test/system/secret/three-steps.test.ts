@@ -113,11 +113,13 @@ test.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node",
 
     expect(await tryIntruders()).toEqual([[], [], [], []]);
     expect(await listOpenPorts(lab, site, "new-app")).toEqual([2379]);
-    await site.ok([old], "backup", `--from=${site.backups}`, "old.db");
+    await site.ok([old], "backup", "fetch", `--backup-from=${site.backups}`, "old.db");
     expect(await site.ok(both, "adopt", "--finish", `--delete-backups=${site.backups}`)).toContain(
       "Deleted 1 old backup",
     );
-    expect((await site.run([old], "backup", `--from=${site.backups}`)).output).toContain("has no backup");
-    await site.ok([fresh], "backup", `--from=${site.backups}`, "new.db");
+    expect((await site.run([old], "backup", "list", `--backup-from=${site.backups}`)).output).toContain(
+      "has no backup",
+    );
+    await site.ok([fresh], "backup", "fetch", `--backup-from=${site.backups}`, "new.db");
   },
 );

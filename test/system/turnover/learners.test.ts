@@ -20,7 +20,7 @@ async function openVacancy(context: TestContext, found = etcd35) {
   const [lab, [kind, [{ etcdctl }]]] = openLab(context, requireBoth(found, requireBoth(etcd35, fleetsNeed)));
   const fleet = await Fleet.open(lab, { etcdctl, hasTls: false });
   const [first, second, third] = await fleet.found(kind, "1s");
-  await fleet.type(["leave", "--discovery", fleet.url, "--name", third.name]);
+  await fleet.type(["leave", "--join-url", fleet.url, "--name", third.name]);
   const findLearner = async () => (await fleet.listMembers(first)).find(({ isLearner }) => isLearner);
   const awaitLearner = () => eventually("a learner is added", findLearner, SLOW_POLL_MS);
   const awaitRemoval = () =>

@@ -73,7 +73,7 @@ test("a dry run rejects a wrong version, and quorate status says why such a mach
   const [lab, [etcd, kind]] = openLab(context, requireBoth(etcd35, etcd34));
   const cluster = await DefaultCluster.open(lab, etcd, 1);
   await cluster.found(["a"]);
-  expect(await cluster.operate("token", "resize", "2")).toMatchObject({ code: 0 });
+  expect(await cluster.operate("resize", "2")).toMatchObject({ code: 0 });
   for (const flags of [["--dry-run"], []]) {
     const { program } = cluster.start("b", { kind, flags });
     expect(await program.waitForExit()).toMatchObject({ code: 1 });

@@ -16,9 +16,9 @@ const readShipped = (path: string): string =>
   readFileSync(join(import.meta.dirname, "../../../deploy", path), "utf8");
 
 test.each([
-  [`quorate join --discovery ${URL} -- etcd`, {}],
+  [`quorate join --join-url ${URL} -- etcd`, {}],
   [`quorate join -- /opt/store --discovery ${URL}`, {}],
-  [`quorate join --discovery ${URL} -- etcd --discovery http://other/token`, {}],
+  [`quorate join --join-url ${URL} -- etcd --discovery http://other/token`, {}],
   ["quorate join", { QUORATE_JOIN_URL: URL }],
   ["/usr/bin/quorate join -- quorate node", { QUORATE_DISCOVERY: URL }],
 ])("doctor finds the member's settings in %s", (line, environment) => {
@@ -30,9 +30,9 @@ test.each([
 
 test.each([
   ["-- etcd", "the join URL is missing"],
-  [`--discovery ${URL} etcd`, 'unexpected argument "etcd"'],
-  [`--discovery ${URL} --replace-afer 1m -- etcd`, "--replace-after"],
-  [`--discovery ${URL} --dry-run -- etcd`, "does not start etcd"],
+  [`--join-url ${URL} etcd`, 'unexpected argument "etcd"'],
+  [`--join-url ${URL} --replace-afer 1m -- etcd`, "--replace-after"],
+  [`--join-url ${URL} --dry-run -- etcd`, "does not start etcd"],
   [`-- etcd --discovery ${URL} --initial-cluster a=http://a:2380`, "multiple discovery"],
 ])("doctor reports quorate join %s as invalid", (line, problem) => {
   const [node] = readSubject([], `quorate join ${line}`.split(" "), {}).nodes;

@@ -25,6 +25,6 @@ test("the command of up --exec inherits only the harmless settings of an agent",
 
 test("the command of up --exec finds no inherited join URL", () => {
   const environment = { ...INHERITED, ...HIDDEN_VARIABLES };
-  expect(findJoinUrl({ discovery: "", secretFile: "" }, environment)).toBeUndefined();
+  expect(findJoinUrl({ joinUrl: "", secretFile: "" }, environment)).toBeUndefined();
   expect(findPreviousJoinUrl(environment)).toBeUndefined();
 });

@@ -61,12 +61,12 @@ test("up declares DNS members by address, and starts undeclared ones as proxies"
   expect(getFlagsAt(byDns, 2)).toContain("--name-server=127.0.0.1:8053");
 });
 
-test("up's hints list the endpoints, repeat a custom directory, and omit --kill for two members", () => {
+test("up's hints list the endpoints, repeat a custom directory, and omit `up kill` for two members", () => {
   const hints = listOpenTokenHints({ ...plan, size: 3 }, "bin/quorate", " --data x");
   expect(hints).toContain("  export ETCDCTL_ENDPOINTS=127.0.0.1:2379,127.0.0.1:2389,127.0.0.1:2399");
-  expect(hints).toContain("  bin/quorate up --data x --kill leader");
+  expect(hints).toContain("  bin/quorate up kill leader --data x");
   // A cluster of two tolerates no failure.
-  expect(listOpenTokenHints(plan, "quorate", "").join("\n")).not.toContain("--kill");
+  expect(listOpenTokenHints(plan, "quorate", "").join("\n")).not.toContain("kill");
 });
 
 test("up's hints use the proxy only if it forwards v3, and query the domain that the service named", () => {

@@ -3,8 +3,9 @@ import { isSigned } from "#client/signed/join-url.ts";
 
 /** An empty value means that the source is not set. */
 export interface DiscoverySources {
-  /** The `--discovery` of `quorate join`. */
-  readonly flag: string;
+  /** The `--join-url` and `--discovery` of `quorate join`. */
+  readonly joinUrl: string;
+  readonly discovery: string;
   readonly secretFile: string;
   /** QUORATE_JOIN_URL. */
   readonly variable: string;
@@ -29,13 +30,15 @@ export interface DiscoveryChoice {
 }
 
 export function chooseDiscovery({
-  flag,
+  joinUrl,
+  discovery,
   secretFile,
   variable,
   etcd,
   isEtcdExplicit,
 }: DiscoverySources): DiscoveryChoice {
-  if (flag !== "") return { source: "flag", text: flag, hasJoinUrl: isSigned(flag) };
+  if (joinUrl !== "") return { source: "flag", text: joinUrl, hasJoinUrl: true };
+  if (discovery !== "") return { source: "flag", text: discovery, hasJoinUrl: isSigned(discovery) };
   if (secretFile !== "") return { source: "file", text: undefined, hasJoinUrl: true };
   // etcd's explicit discovery wins over the variable, which the shell may have exported for another cluster.
   if (variable !== "" && !isEtcdExplicit) return { source: "variable", text: variable, hasJoinUrl: true };

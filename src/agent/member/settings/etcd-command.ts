@@ -64,6 +64,9 @@ const AGENT_CREDENTIALS = /^(?:AWS_|ETCDCTL_(?:USER|PASSWORD)$)/;
 /** Options that make our YAML library parse like etcd's. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 
+/** The flags of `quorate join` that name the cluster's token. */
+type UrlFlags = JoinUrlFlags & { readonly discovery?: string };
+
 /** A flag with its value, or any other single word. Such a word has an empty name. */
 interface Argument {
   readonly name: string;
@@ -102,7 +105,7 @@ export class EtcdCommand {
    */
   constructor(
     { argv, environment }: MemberLaunch,
-    own: JoinUrlFlags,
+    own: UrlFlags,
     readFile = readConfigFile,
     supplied: SuppliedSettings = {},
   ) {
@@ -238,11 +241,12 @@ export class EtcdCommand {
     };
   }
 
-  #chooseDiscovery({ discovery = "", secretFile }: JoinUrlFlags): DiscoveryChoice {
+  #chooseDiscovery({ joinUrl = "", discovery = "", secretFile }: UrlFlags): DiscoveryChoice {
     const isWritten = (name: string): boolean =>
       this.#file !== undefined || this.#arguments.some((each) => each.name === name);
     return chooseDiscovery({
-      flag: discovery,
+      joinUrl,
+      discovery,
       secretFile: secretFile || this.readSetting("secret-file"),
       variable: this.#environment[JOIN_URL_VARIABLE] ?? "",
       etcd: this.readSetting("discovery"),

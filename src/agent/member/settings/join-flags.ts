@@ -15,7 +15,7 @@ import {
 } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
-import { SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
+import { joinUrlFlag, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { ACCESS_FLAGS } from "../cluster-access.ts";
 
@@ -25,12 +25,16 @@ const WEEK_MS = 7 * 86_400_000;
 
 export const JOIN_FLAGS = {
   Joining: {
+    "join-url": joinUrlFlag(
+      "join URL of the cluster; defaults to QUORATE_JOIN_URL, which other users cannot see",
+    ),
+    ...SECRET_FLAGS,
+    // The variable may also hold a join URL, as it does in the member.env of some older machines.
     discovery: text(
-      "join URL or discovery URL; defaults to QUORATE_JOIN_URL, or to etcd's own --discovery or --discovery-token",
+      "discovery URL of an open token, instead of a join URL; defaults to etcd's own --discovery or --discovery-token",
       "",
       "URL",
     ),
-    ...SECRET_FLAGS,
     "replace-after": duration(
       "how long a member must be silent or keep exiting, or a learner make no progress, before it is replaced",
       "5m",

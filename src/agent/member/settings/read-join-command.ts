@@ -5,7 +5,7 @@ import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, resolveFlagValues } from "#lib/flags/parse.ts";
-import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { MemberCredentials } from "../cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
@@ -37,11 +37,12 @@ export const WATCHDOG_MS_MIN = 3000;
  * @throws UsageError
  */
 export function readJoinCommand(
-  flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given">,
+  flags: Pick<ParsedFlags<typeof JOIN_FLAGS>, "values" | "given" | "typed">,
   wrapped: EtcdCommand,
   environment: Environment,
 ): JoinCommand {
-  const { address } = flags.values;
+  const { address, discovery } = flags.values;
+  checkUrlKinds("quorate join", flags.typed.has("discovery") ? discovery : "", flags.values.joinUrl);
   const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
   const inherited = Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
@@ -91,7 +92,7 @@ export function readJoinCommand(
   };
   if (joinUrl === "" && config.discoverySrv === "" && config.discoveryV3 === undefined)
     throw new UsageError("the join URL is missing", {
-      advice: "set QUORATE_JOIN_URL, --secret-file or --discovery; `quorate new --signed` creates one",
+      advice: "set QUORATE_JOIN_URL, --secret-file or --join-url; `quorate new --signed` creates one",
     });
   if (!hasJoinUrl) assertNoSignedOnlyFlags(settings, values);
   assertOwnStatusPort(settings, values);

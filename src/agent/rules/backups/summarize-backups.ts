@@ -124,13 +124,13 @@ export function collectBackups(
   if (machines.length === 0)
     throw new EnvironmentError("agent_unreachable", ["no agent has answered", ...warnings].join("; "), {
       advice:
-        "name a machine with --machine, or read the backups directly with --from; " +
+        "name a machine with --machine, or read the backups directly with --backup-from; " +
         "if the members have their own peer CA, set --peer-cacert, --peer-cert and --peer-key",
     });
   const listings = machines.flatMap(({ backups }) => backups ?? []);
   if (listings.length > 0 && listings.every(({ problem }) => problem !== undefined))
     throw new EnvironmentError("backup_failed", ["no machine can read its backups", ...warnings].join("; "), {
-      advice: "repair the destination, or read it from here with --from",
+      advice: "repair the destination, or read it from here with --backup-from",
     });
   throw new RefusedError("backup_missing", ["the machines list no backup", ...warnings].join("; "), {
     advice: machines.some(({ takesBackups }) => takesBackups)

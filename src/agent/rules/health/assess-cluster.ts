@@ -350,7 +350,7 @@ function checkDisk(machine: AnsweringMachine): Cause | undefined {
 }
 
 export const REPAIR_BACKUPS =
-  "repair that, and run `quorate backup --now`; if you change the destination or its AWS_ variables, restart `quorate join` first";
+  "repair that, and run `quorate backup now`; if you change the destination or its AWS_ variables, restart `quorate join` first";
 const SWITCH_ON =
   "restart `quorate join` with --backup-to and its destination; if you want no backups, use `--backup-to none`";
 
@@ -380,7 +380,7 @@ function checkMember(machine: AnsweringMachine): Cause | undefined {
   if (condition !== "overdue") return undefined;
   const last = lastAt === undefined ? "there is none yet" : `the last one is from ${formatTime(lastAt)}`;
   const advice = machine.faults.some(({ kind }) => kind === "backup")
-    ? "repair the failure, and then run `quorate backup --now`"
+    ? "repair the failure, and then run `quorate backup now`"
     : "a backup is slow or hangs, so check the destination; restarting `quorate join` abandons that backup";
   return { code: "backup_overdue", predicate: `is overdue with a backup: ${last}`, advice };
 }

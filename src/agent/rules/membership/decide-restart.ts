@@ -121,7 +121,7 @@ export function rejectIfUnused(
     problem:
       "it has the data of a cluster that this token did not found, so other machines could found a second cluster",
     advice:
-      'to keep that cluster, run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL` while it runs; otherwise empty --data-dir',
+      'to keep that cluster, run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL` while it runs; otherwise empty --data-dir',
   };
 }
 

@@ -37,7 +37,7 @@ const EXPLANATIONS = [
     code: "other_cluster",
     problem: "another cluster runs at the reported addresses",
     advice:
-      'check the join URL, or run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints URL --yes` if that cluster has replaced the token\'s',
+      'check the join URL, or run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL --yes` if that cluster has replaced the token\'s',
   },
   {
     cause: "wrong-address",

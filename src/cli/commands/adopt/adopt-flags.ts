@@ -21,7 +21,7 @@ export const ADOPT_FLAGS = {
   },
   "New token": SETTING_FLAGS,
   "Existing token": {
-    discovery: { ...AGENT_FLAGS.Cluster.discovery, help: "join URL to keep, instead of creating one" },
+    "join-url": { ...AGENT_FLAGS.Cluster["join-url"], help: "join URL to keep, instead of creating one" },
     "secret-file": { ...AGENT_FLAGS.Cluster["secret-file"], help: "file with the join URL to keep" },
     yes: withoutVariable(boolean("move the token to this cluster even if it belongs to another one")),
   },

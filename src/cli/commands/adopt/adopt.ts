@@ -24,7 +24,7 @@ const HELP = `quorate adopt: create a signed token for a running cluster
 
 Usage: quorate adopt [--endpoints URL[,URL]] [--server URL] [FLAGS]
        quorate adopt --finish [--delete-backups DIR|S3URL] [FLAGS]
-       quorate adopt --endpoints URL[,URL] --discovery JOIN_URL [FLAGS]
+       quorate adopt --endpoints URL[,URL] --join-url JOIN_URL [FLAGS]
 
 Gives a running cluster a join URL, so that \`quorate join\` can replace its members. The command only
 reads the member list, and changes nothing in the cluster. The join URL that it prints cannot found
@@ -35,14 +35,14 @@ QUORATE_JOIN_URL. The new token is at the same service, and has the same size an
 every machine has moved to it, run \`quorate adopt --finish\`. For all the steps, see
 \`quorate docs cluster/replace-secret\`.
 
-To restore a token that was lost or deleted, pass its join URL with --discovery or --secret-file.
+To restore a token that was lost or deleted, pass its join URL with --join-url or --secret-file.
 The command then keeps that join URL, and reports the members once. To move a token to another
 service, do the same with the new service's host in the join URL. In both cases, repeat the token's
 --label and --domain.
 `;
 
 const OPEN_TOKEN =
-  "--discovery is an open token, which cannot follow a cluster; leave it out to get a join URL";
+  "this is the URL of an open token, which cannot follow a cluster; leave it out to get a join URL";
 const NO_ENDPOINTS = "--endpoints is missing: set it to a member's client URL, such as https://HOST:2379";
 const AFTER_ADOPTION =
   "Next, restart one member at a time as `quorate join -- etcd …` or `quorate join -- quorate node …`, with its data, " +
@@ -55,12 +55,12 @@ export const adopt = defineCommand({
   examples: [
     "# Get a join URL for a cluster that began without one\nexport QUORATE_JOIN_URL=$(quorate adopt --endpoints https://10.0.1.11:2379 --server https://discovery.example.com)",
     "# Begin to replace the secret in QUORATE_JOIN_URL\nNEW_JOIN_URL=$(quorate adopt)",
-    '# Restore a token that a service with --new-key has lost\nquorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --access-key-file team-a.key',
-    '# Keep the join URL after restoring the cluster from a snapshot\nquorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --yes',
+    '# Restore a token that a service with --new-key has lost\nquorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --access-key-file team-a.key',
+    '# Keep the join URL after restoring the cluster from a snapshot\nquorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints https://10.0.1.11:2379 --yes',
   ],
   async run(values, _args, { given }) {
-    const keepsToken = values.discovery !== "" || values.secretFile !== "";
-    if (values.yes && !keepsToken) throw new UsageError("--yes needs --discovery");
+    const keepsToken = values.joinUrl !== "" || values.secretFile !== "";
+    if (values.yes && !keepsToken) throw new UsageError("--yes needs --join-url");
     if (values.deleteBackups !== "" && !values.finish)
       throw new UsageError("--delete-backups needs --finish");
     const server = given.has("server") ? values.server : undefined;
@@ -75,8 +75,8 @@ async function keepToken(values: AdoptValues, server: string | undefined): Promi
   const joinUrl = resolveJoinUrl(values);
   const token = openToken(joinUrl, values);
   if (server !== undefined && server !== getServer(joinUrl))
-    throw new UsageError(`--server ${server} is not the server of --discovery`, {
-      advice: "to move the token, change the server in --discovery",
+    throw new UsageError(`--server ${server} is not the server of --join-url`, {
+      advice: "to move the token, change the server in --join-url",
     });
   if (values.endpoints.length === 0)
     throw new UsageError(NO_ENDPOINTS, {

@@ -49,7 +49,7 @@ export async function inspectPredecessor(
     const cluster = await readEndpoints(values, token.key);
     return { cluster, known: report?.clusterId === cluster.clusterId ? report : undefined };
   }
-  const { cluster, known } = await queryAgents({ ...values, discovery: joinUrl });
+  const { cluster, known } = await queryAgents({ ...values, joinUrl });
   if (values.machine.length === 0) return { cluster, known: { ...report, ...known } };
   // With --machine, inherit nothing from the report. An operator uses that flag after a leak, when an intruder may have
   // written the report.

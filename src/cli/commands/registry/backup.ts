@@ -8,7 +8,7 @@ import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { defineCommand } from "#cli/support/command.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
-import { type BackupKind, READ_FLAGS, readBackups } from "#cli/support/read-backups.ts";
+import { type BackupKind, readBackups, TIME_FLAG } from "#cli/support/read-backups.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
@@ -37,7 +37,9 @@ const FLAGS = {
   Backups: {
     to: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to store the backup in")),
     keep: withoutVariable(retentionFlag("24")),
-    ...READ_FLAGS,
+    // This flag selects what the command does, so it must not default to QUORATE_BACKUP_TO, which is for a cluster.
+    "backup-from": withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
+    time: TIME_FLAG,
     "secret-file": text(
       `file with the secret that encrypts the backups, which can also be in ${SECRET_VARIABLE}`,
       "",
@@ -55,7 +57,7 @@ type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 const HELP = `quorate registry backup: back up the registry, or fetch one of its backups
 
 Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
-       quorate registry backup --from DIR|S3URL [FILE]
+       quorate registry backup --backup-from DIR|S3URL [FILE]
 
 Backs up the registry of the packaged service on this machine, which can keep running. To back up
 another service, give its --data-dir, and its --store flags if it has any.
@@ -66,8 +68,8 @@ ACME account key and certificate that --public keeps in the data directory.
 With --to, the backup goes to a directory or bucket instead. To encrypt it, put a secret of 64 hex
 digits in --secret-file. For a bucket, that secret is required.
 
-With --from, the command lists the backups in a directory or bucket. If you add FILE, which must not
-exist yet, it fetches the newest intact one.
+With --backup-from, the command lists the backups in a directory or bucket. If you add FILE, which
+must not exist yet, it fetches the newest intact one.
 
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
 `;
@@ -81,11 +83,11 @@ export const registryBackup = defineCommand({
   ],
   argumentsMax: 1,
   async run(values, [file], { given }) {
-    const { from, to } = values;
+    const { backupFrom: from, to } = values;
     if (to !== "" && (from !== "" || file !== undefined))
-      throw new UsageError("--to cannot be combined with --from or FILE");
+      throw new UsageError("--to cannot be combined with --backup-from or FILE");
     if (given.has("keep") && to === "") throw new UsageError("--keep needs --to");
-    if (values.time !== "" && from === "") throw new UsageError("--time needs --from");
+    if (values.time !== "" && from === "") throw new UsageError("--time needs --backup-from");
     if (from !== "") print(await readBackups(describeKind(values.secretFile, from), values, file));
     else if (to !== "") print(await storeRegistry(values, given));
     else if (file !== undefined) {
@@ -93,7 +95,7 @@ export const registryBackup = defineCommand({
       await record();
       print(`Registry saved at ${file}: ${counts}`);
     } else
-      throw new UsageError("missing FILE, --to or --from", {
+      throw new UsageError("missing FILE, --to or --backup-from", {
         advice: "see `quorate registry backup --help`",
       });
     return 0;
@@ -107,6 +109,7 @@ function describeKind(secretFile: string, location: string): BackupKind {
     format: chooseFormat(secretFile, location),
     owner: "the registry",
     advice: "check the location and the secret; for a cluster's backups, use `quorate backup`",
+    timeAdvice: "omit --time and FILE to list the times",
     headings: ["TIME", "SIZE"],
     toCells: ({ time, bytes }) => [formatTime(time), formatHumanBytes(bytes)],
   };

@@ -71,7 +71,7 @@ export const copy = defineCommand({
       });
     if ("file" in source && source.file.endsWith(".backup"))
       throw new UsageError(`${from} is an encrypted backup`, {
-        advice: `decrypt it with \`quorate registry backup --from ${dirname(from)} --secret-file FILE registry.db\`, and copy registry.db`,
+        advice: `decrypt it with \`quorate registry backup --backup-from ${dirname(from)} --secret-file FILE registry.db\`, and copy registry.db`,
       });
     if ("file" in target && keysTo !== "") throw new UsageError("--keys-to needs an etcd cluster in --to");
     const files = "file" in source ? readPackedFiles(source.file) : [];

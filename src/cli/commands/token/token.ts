@@ -16,19 +16,18 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
-import { resize } from "./resize.ts";
 import { networks, purge } from "./storage.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
-const HELP = `quorate token: list, inspect, extend, resize and delete discovery tokens
+const HELP = `quorate token: list, inspect, extend and delete discovery tokens
 
 Usage: quorate token COMMAND [FLAGS]
 
-These commands need an admin key, except that a join URL is enough for \`resize\` and \`delete\`. On the
-server, run them with sudo, and they find the installed service and its admin key. From another
-machine, set --server, and set --access-key-file to a file with one of the service's admin keys.
+These commands need an admin key, except that a join URL is enough for \`delete\`. On the server, run
+them with sudo, and they find the installed service and its admin key. From another machine, set
+--server, and set --access-key-file to a file with one of the service's admin keys.
 
-To create a token, use \`quorate new\`.
+To create a token, use \`quorate new\`. To change the size of a cluster, use \`quorate resize\`.
 `;
 
 const list = defineCommand({
@@ -151,7 +150,6 @@ export const token = defineCommandGroup("token", HELP, {
   list,
   show,
   extend,
-  resize,
   delete: remove,
   networks,
   purge,

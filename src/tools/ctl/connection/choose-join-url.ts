@@ -1,6 +1,6 @@
 /** Decides whether a command goes to the cluster of a join URL. */
 import { existsSync } from "node:fs";
-import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
+import { checkUrlKinds, JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import type { CtlInvocation } from "../global-flags.ts";
 
 /** Whether the flags name the endpoints, directly or through SRV records. */
@@ -11,7 +11,7 @@ export function hasEndpointFlags(flags: ReadonlySet<string>): boolean {
 /**
  * Returns the join URL to use, if any. Explicit endpoints take precedence over a join URL that is not on the command
  * line, so that a command for a test cluster cannot reach production.
- * @throws RefusedError bad_secret
+ * @throws UsageError, or RefusedError bad_secret
  */
 export async function chooseJoinUrl({
   values,
@@ -19,9 +19,12 @@ export async function chooseJoinUrl({
   typed,
   environment,
 }: CtlInvocation): Promise<string | undefined> {
+  const typedDiscovery = typed.has("discovery") ? values.discovery : "";
+  checkUrlKinds("quorate ctl", typedDiscovery, values.joinUrl);
+  if (values.joinUrl !== "") return values.joinUrl;
   const isTyped = typed.has("discovery") || typed.has("secret-file");
   if (!isTyped && hasEndpointFlags(given)) return undefined;
-  const discovery = isTyped && !typed.has("discovery") ? "" : values.discovery;
+  const discovery = isTyped ? typedDiscovery : values.discovery;
   const variables = [JOIN_URL_VARIABLE, "QUORATE_DISCOVERY", "ETCD_DISCOVERY"].map(
     (name) => environment[name],
   );
@@ -32,7 +35,7 @@ export async function chooseJoinUrl({
   const { isSigned } = await import("#client/signed/join-url.ts");
   const shared = isTyped ? "" : (environment["QUORATE_DISCOVERY"] ?? "");
   const found = findJoinUrl(
-    { ...values, discovery: discovery || (isSigned(shared) ? shared : "") },
+    { ...values, joinUrl: discovery || (isSigned(shared) ? shared : "") },
     environment,
   );
   // Treat any value of QUORATE_JOIN_URL as a join URL, so that a malformed value causes an error instead of a

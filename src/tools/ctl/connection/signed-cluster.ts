@@ -25,7 +25,7 @@ import type { CtlInvocation } from "../global-flags.ts";
 
 /** Unless `--command-timeout` is set, a command waits this long for a new cluster to form. */
 const FOUNDING_WAIT_MS = 30_000;
-const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-file or --discovery";
+const BYPASS = "add --endpoints HOST:2379 and give the join URL with --secret-file or --join-url";
 
 /** The connection error of each endpoint. */
 type Failures = ReadonlyMap<string, Error>;

@@ -23,7 +23,7 @@ export interface ListedMember extends Pick<Member, "name" | "peerUrls"> {
   readonly isLearner?: boolean;
 }
 
-export const ADOPT_AGAIN = 'run `quorate adopt --discovery "$QUORATE_JOIN_URL" --endpoints CLIENT_URL`';
+export const ADOPT_AGAIN = 'run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints CLIENT_URL`';
 const ADOPT =
   "an open token and its DNS records always list the founding members; to get a token that tracks membership changes, run `quorate adopt --endpoints CLIENT_URL`";
 
@@ -94,7 +94,7 @@ const formatTcpUrls = (urls: readonly string[]): string =>
 function* assessVoters(members: readonly Member[], size: number): Generator<Finding> {
   const voters = listVoters(members).length;
   const what = `the cluster has ${plural(voters, "voting member")}, but the token's size is ${size}`;
-  const resize = `run \`quorate token resize ${voters}\``;
+  const resize = `run \`quorate resize ${voters}\``;
   const learners = members.filter(({ isLearner }) => isLearner);
   if (voters > size)
     yield warning("token_surplus", what, `${resize}, or remove a member with \`quorate leave\``);

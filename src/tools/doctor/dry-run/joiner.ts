@@ -69,7 +69,7 @@ function toFinding(name: string, { type, lines: [decision] }: Explanation): Find
     return error(
       "token_full",
       what,
-      `stop the machine that it should replace, or grow the cluster with \`quorate token resize\` (see \`quorate docs cluster/replace resize-the-cluster\`)`,
+      `stop the machine that it should replace, or grow the cluster with \`quorate resize\` (see \`quorate docs cluster/replace resize-the-cluster\`)`,
     );
   if (type === "wait" || type === "exit") return error("join_blocked", what, IF_IT_FAILS);
   return warning("join_pending", what, `start ${name}, or leave it running`);

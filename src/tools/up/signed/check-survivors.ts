@@ -30,6 +30,9 @@ export function checkSurvivors(name: string, counts: readonly (number | undefine
   throw new RefusedError(
     "wrong_state",
     `cannot destroy ${name}: that would leave ${plural(serving.length, "working member")}, and the quorum is ${quorum}`,
-    { advice: "first bring the others back with --start or --resume, or wait until they serve" },
+    {
+      advice:
+        "first bring the others back with `quorate up start` or `quorate up resume`, or wait until they serve",
+    },
   );
 }

@@ -12,7 +12,7 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 
 function read(line: string, environment = {}, file = "", own: readonly string[] = []): JoinCommand {
-  const flags = parseFlags(JOIN_FLAGS, [`--discovery=${JOIN_URL}`, ...own], environment);
+  const flags = parseFlags(JOIN_FLAGS, [`--join-url=${JOIN_URL}`, ...own], environment);
   const launch = { argv: `etcd ${line}`.trim().split(" "), environment };
   return readJoinCommand(flags, new EtcdCommand(launch, flags.values, () => file), environment);
 }

@@ -202,8 +202,8 @@ test("a file may tell a machine to wait, and etcd never sees that value", () => 
   const folder = createTemporaryFolder();
   const file = join(folder, "etcd.yaml");
   writeFileSync(file, "name: a\ndiscovery-fallback: wait\n");
-  const { values } = parseFlags(JOIN_FLAGS, ["--discovery", JOIN_URL], {});
-  const etcd = command(`etcd --config-file ${file}`, {}, values.discovery);
+  const { values } = parseFlags(JOIN_FLAGS, ["--join-url", JOIN_URL], {});
+  const etcd = command(`etcd --config-file ${file}`, {}, values.joinUrl);
   expect(readJoin(etcd).settings.policy.isSpare).toBe(true);
   const [, flag = ""] = etcd.toRestartLaunch(folder).argv;
   expect(readFileSync(flag.replace("--config-file=", ""), "utf8")).toBe("name: a\n");

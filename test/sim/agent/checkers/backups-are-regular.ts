@@ -35,7 +35,7 @@ export function checkBackupFailure({ world, name }: Host, { getFault }: AgentCon
 }
 
 /**
- * Call this when `quorate backup --now` starts. Then call the returned function with each backup that the command
+ * Call this when `quorate backup now` starts. Then call the returned function with each backup that the command
  * prints.
  */
 export function watchRequest(world: World): (backup: ListedBackup) => void {

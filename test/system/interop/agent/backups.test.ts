@@ -64,7 +64,7 @@ test("a bucket takes files in parts, keeps nothing of a failed upload, and holds
   });
   const file = join(lab.dir, "registry.db");
   const instance = { ...env, ...(await fakeEc2Metadata(lab, s3)) };
-  await lab.ok(QUORATE, ["registry", "backup", "--from", s3.bucket, file], { env: instance });
+  await lab.ok(QUORATE, ["registry", "backup", "--backup-from", s3.bucket, file], { env: instance });
   expect(await lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", join(lab.dir, "new")])).toContain(
     "verified",
   );

@@ -158,7 +158,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   );
   await first.logs("cannot read the members");
   const bare = readJoinUrl(url).url;
-  expect(await lab.ok(QUORATE, ["token", "resize", "3"], { env: { QUORATE_JOIN_URL: url } })).toContain(
+  expect(await lab.ok(QUORATE, ["resize", "3"], { env: { QUORATE_JOIN_URL: url } })).toContain(
     "start 2 more",
   );
   expect(await lookUp("_etcd-client._tcp.example.test", "SRV")).toBe(
@@ -169,7 +169,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
   expect(await lookUp(`_etcd-server._tcp.${inZone}`, "SRV")).toContain(` ${peerPort} `);
 
   // The token is lost twice: by a deletion, and with the registry of a service that now needs a key.
-  const again = ["adopt", "--discovery", url, "--endpoints", member.clientUrl, "--domain=example.test"];
+  const again = ["adopt", "--join-url", url, "--endpoints", member.clientUrl, "--domain=example.test"];
   await eventually("the reporter has seen the size", () =>
     Promise.resolve(observe(second.memory.report)?.size === 3 || undefined),
   );
@@ -220,7 +220,7 @@ test("adopt works over TLS, and moves its token to a restored cluster only with 
   );
   const report = async (endpoints: string, ...flags: string[]) =>
     (
-      await lab.run(QUORATE, ["adopt", "--discovery", url, trust, "--endpoints", endpoints, ...flags], {
+      await lab.run(QUORATE, ["adopt", "--join-url", url, trust, "--endpoints", endpoints, ...flags], {
         env,
       })
     ).output;

@@ -205,7 +205,7 @@ export class UpkeepSoak {
     for (const host of this.#group.hosts)
       checkContents(host.name, await this.#fleet.etcdctl([host], ...DUMP), writes, last);
     const check = async (): Promise<true> => {
-      const { code, output } = await this.#fleet.run("status", `--discovery=${this.#fleet.url}`);
+      const { code, output } = await this.#fleet.run("status", `--join-url=${this.#fleet.url}`);
       if (code !== 0) throw new Error(output);
       return true;
     };
@@ -214,7 +214,7 @@ export class UpkeepSoak {
 
   /** Restores every listed backup in a drill, and returns their number. */
   async #drillAll(): Promise<number> {
-    const listing = await this.#runOutside(["backup", `--from=${this.#bucket.location}`]);
+    const listing = await this.#runOutside(["backup", "list", `--backup-from=${this.#bucket.location}`]);
     const times = listing.match(/^\d{4}-\S+Z/gm) ?? [];
     if (times.length === 0) throw new Error(`no backup is listed\n${listing}`);
     for (const time of times) {
@@ -232,7 +232,7 @@ export class UpkeepSoak {
     const output = await this.#runOutside([
       "up",
       `--restore=${time}`,
-      `--backup-to=${this.#bucket.location}`,
+      `--backup-from=${this.#bucket.location}`,
       ...(kind.etcd === QUORATE ? [] : [`--etcd=${kind.etcd}`]),
       `--exec=${dump} > ${file} && echo "opened $QUORATEUP_BACKUP_TIME $QUORATEUP_BACKUP_REVISION"`,
     ]);

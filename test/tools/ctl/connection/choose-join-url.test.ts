@@ -35,7 +35,7 @@ test.for(["QUORATE_JOIN_URL", "QUORATE_DISCOVERY", "ETCD_DISCOVERY", "ETCDCTL_DI
 );
 
 test("with a join URL on the command line, --endpoints selects members over TLS, but ETCDCTL_ENDPOINTS does not", async () => {
-  const flag = `--discovery=${JOIN_URL}`;
+  const flag = `--join-url=${JOIN_URL}`;
   expect(await resolveClientOptions(invoke({}, flag, "--endpoints=a:1"))).toMatchObject({
     endpoints: ["a:1"],
     isSecure: true,
@@ -50,6 +50,9 @@ test("a member's open token is ignored, but a damaged join URL never leads to lo
   await expect(resolveClientOptions(invoke({ QUORATE_JOIN_URL: "oops" }))).rejects.toThrow("damaged");
 });
 
-test.for(["--discovery=", "--secret-file="])("%s does not select the cluster of the environment", (flag) => {
-  expect(() => invoke({ QUORATE_JOIN_URL: JOIN_URL }, flag)).toThrow("it is empty");
-});
+test.for(["--discovery=", "--join-url=", "--secret-file="])(
+  "%s does not select the cluster of the environment",
+  (flag) => {
+    expect(() => invoke({ QUORATE_JOIN_URL: JOIN_URL }, flag)).toThrow("it is empty");
+  },
+);

@@ -33,14 +33,14 @@ function founded(foundUntil: number, ...names: string[]): SignedFacts["state"] {
 }
 
 test.for<[string, SignedFacts["state"], string, string]>([
-  ["founders but no report", founded(20, "a"), "token_unreported", "quorate adopt --discovery"],
-  ["neither founders nor a report", founded(0), "token_unreported", "quorate adopt --discovery"],
+  ["founders but no report", founded(20, "a"), "token_unreported", "quorate adopt --join-url"],
+  ["neither founders nor a report", founded(0), "token_unreported", "quorate adopt --join-url"],
   ["an ended founding window", founded(5), "founding_ended", "quorate new --signed"],
   [
     "no entry at its service",
     new RefusedError("token_unknown", ""),
     "token_unknown",
-    "quorate adopt --discovery",
+    "quorate adopt --join-url",
   ],
   [
     "a forged message",

@@ -1,20 +1,23 @@
-/** `quorate up`: runs a local cluster until Ctrl-C or for one command, or controls one from a second terminal. */
+/** `quorate up`: runs a local cluster until Ctrl-C or for one command. */
 import { existsSync } from "node:fs";
-import { relative, resolve } from "node:path";
+import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { defineCommand, printNote } from "#cli/support/command.ts";
+import { withSubcommands } from "#cli/support/command-group.ts";
+import { JOIN_URL_FLAGS, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
+import { parseBackupTimeFlag } from "#cli/support/parse-backup-time.ts";
+import { waitForStopSignal } from "#cli/support/stop-signal.ts";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
-import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { sourceFlag } from "#lib/flags/backup-flags.ts";
 import {
   boolean,
   type FlagValues,
   integer,
   type MergedGroups,
-  QUORATE_PREFIX,
   text,
-  toVariableName,
   withFormerName,
   withoutVariable,
 } from "#lib/flags/flags.ts";
@@ -23,12 +26,12 @@ import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { LiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
-  CONTROL_ACTIONS,
-  type ControlAction,
+  type ControlRequest,
   checkNotRunning,
-  findRunning,
-  sendControlRequest,
+  DEFAULT_FOLDER,
+  FOLDER_VARIABLE,
   serveControlSocket,
+  shortenPath,
 } from "#tools/up/control-socket.ts";
 import type { BackupSource, Drill } from "#tools/up/drill.ts";
 import { ClusterFolder } from "#tools/up/folder.ts";
@@ -42,18 +45,9 @@ import { runCommand, signalToExitCode } from "#tools/up/run-command.ts";
 import { Destroyer } from "#tools/up/signed/destroyer.ts";
 import { Keyboard } from "#tools/up/signed/keyboard.ts";
 import type { SignedAccess } from "#tools/up/signed/signed-access.ts";
-import { formatStatusTable } from "#tools/up/table.ts";
-import { defineCommand, printNote } from "../support/command.ts";
-import { JOIN_URL_FLAGS, resolveJoinUrl } from "../support/open-signed-token.ts";
-import { parseBackupTimeFlag } from "../support/parse-backup-time.ts";
-import { waitForStopSignal } from "../support/stop-signal.ts";
+import { assessLocalCluster, formatStatusTable } from "#tools/up/table.ts";
+import { CONTROL_COMMANDS } from "./control.ts";
 
-const DEFAULT_FOLDER = "./quorate-up";
-/**
- * Tells `up --kill` inside `--exec` where its cluster is. It lacks the prefix `QUORATE_`, because every such variable
- * must belong to a flag.
- */
-const FOLDER_VARIABLE = "QUORATEUP_DIR";
 const POLL_MS = 500;
 const DONE = { kill: "killed", pause: "paused", resume: "resumed", start: "started" };
 
@@ -92,9 +86,7 @@ const FLAGS = {
     restore: withoutVariable(
       text("start a temporary cluster from the newest backup up to this time", "", "TIME|latest"),
     ),
-    "backup-to": destinationFlag(
-      "directory or s3://BUCKET/PREFIX to read the backup from; nothing is written there",
-    ),
+    "backup-from": sourceFlag("directory or s3://BUCKET/PREFIX to read the backup from"),
     ...JOIN_URL_FLAGS,
   },
   "For tests and scripts": {
@@ -113,19 +105,6 @@ const FLAGS = {
       ),
     ),
   },
-  "From another terminal": {
-    kill: text("kill a member with SIGKILL", "", "NAME"),
-    pause: text("pause a member, to simulate a hung machine", "", "NAME"),
-    resume: text("resume a paused member", "", "NAME"),
-    start: text("restart a stopped member", "", "NAME"),
-    destroy: withoutVariable(
-      text(
-        "kill a machine of a signed cluster, delete its data, and wait until a blank one has joined",
-        "",
-        "NAME",
-      ),
-    ),
-  },
 };
 
 type Values = FlagValues<MergedGroups<typeof FLAGS>>;
@@ -134,12 +113,12 @@ const HELP = `quorate up: run a local cluster for development
 
 Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
        quorate up [FLAGS] --exec -- PROGRAM [ARGUMENT...]
-       quorate up --restore TIME|latest --backup-to DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
-       quorate up --kill|--pause|--resume|--start|--destroy NAME
+       quorate up --restore TIME|latest --backup-from DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
+       quorate up kill|pause|resume|start|destroy NAME
 
 Starts a discovery service and a cluster on this machine. Flags after -- are passed to every member.
 To cause a failure, run the last form in another terminal, where NAME is a member's name or
-\`leader\`.
+\`leader\`. \`quorate status\` in the same directory shows the cluster's health.
 
 --exec takes a shell command in quotes. If -- follows it directly, the rest of the line is a program
 and its arguments instead. To pass flags to the members as well, use the form with quotes.
@@ -154,39 +133,28 @@ command that you give to --exec gets root's certificate in etcdctl's variables, 
 QUORATEUP_BACKUP_TIME, QUORATEUP_BACKUP_AGE (in seconds) and QUORATEUP_BACKUP_REVISION.
 `;
 
-export const up = defineCommand({
+const main = defineCommand({
   flags: FLAGS,
   help: HELP,
   examples: [
     "# Watch three members and a proxy find each other; Ctrl-C stops them\nquorate up",
-    "# In a second terminal, cause an election\nquorate up --kill leader",
+    "# In a second terminal, cause an election\nquorate up kill leader",
     "# Watch a cluster with mutual TLS replace a machine that you destroy\nquorate up --signed --rm",
     "# Bootstrap through DNS SRV records, and delete the data afterwards\nquorate up --dns --rm",
     "# Run tests against a temporary cluster of one\nquorate up --size 1 --exec 'go test ./...'",
-    "# Check that the newest backup restores, and has a key\nquorate up --restore latest --backup-to s3://backups/etcd --exec 'etcdctl get greeting | grep hello'",
+    "# Check that the newest backup restores, and has a key\nquorate up --restore latest --backup-from s3://backups/etcd --exec 'etcdctl get greeting | grep hello'",
     "# Print the endpoints for another program, and run until stopped\nquorate up --json",
   ],
   wrapsProgram: true,
-  async run(values, _args, { given, afterDashes: flags = [] }) {
+  async run(values, _args, { given, typed, afterDashes: flags = [] }) {
     const { dataDir, exec, json, rm } = values;
     if (dataDir === "") throw new UsageError("--data-dir must not be empty");
     if (given.has("exec") && exec.trim() === "") throw new UsageError("--exec needs a command");
-    const modes = [...CONTROL_ACTIONS, "exec", "json"] as const;
-    const chosen = modes.filter((mode) => values[mode] !== "" && values[mode] !== false);
-    if (chosen.length > 1) throw new UsageError(`--${chosen.join(" and --")} cannot be used together`);
+    if (exec !== "" && json) throw new UsageError("--exec and --json cannot be used together");
     const isNamed = given.has("data-dir");
     const named = new ClusterFolder(shortenPath(dataDir), rm);
 
-    const action = CONTROL_ACTIONS.find((each) => values[each] !== "");
-    if (action !== undefined) {
-      const enclosing = process.env[FOLDER_VARIABLE];
-      let folder = named;
-      if (!isNamed) folder = enclosing ? new ClusterFolder(shortenPath(enclosing)) : await findRunning(named);
-      process.stdout.write(`${await sendControlRequest(folder.socket, action, values[action])}\n`);
-      return 0;
-    }
-
-    const source = readBackupSource(values, given);
+    const source = readBackupSource(values, given, typed);
     if (values.signed && values.dns) {
       throw new UsageError("--signed and --dns cannot be used together", {
         advice: "remove --dns, because the machines find each other through the join URL",
@@ -222,6 +190,8 @@ export const up = defineCommand({
   },
 });
 
+export const up = withSubcommands(main, CONTROL_COMMANDS);
+
 interface Run {
   readonly cluster: LocalCluster;
   readonly folder: ClusterFolder;
@@ -239,15 +209,17 @@ interface Run {
  * Returns the backup that `--restore` selects, or undefined without that flag.
  * @throws UsageError, and the errors of `readJoinUrl`.
  */
-function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSource | undefined {
+function readBackupSource(
+  values: Values,
+  given: ReadonlySet<string>,
+  typed: ReadonlySet<string>,
+): BackupSource | undefined {
   if (!given.has("restore")) {
     // Only reject flags that were typed. A member's shell has their variables set, and `quorate up` must work there
     // too.
-    const typed = ["backup-to", ...Object.keys(JOIN_URL_FLAGS)].find(
-      (name) => given.has(name) && !process.env[toVariableName(name, QUORATE_PREFIX)],
-    );
-    if (typed === undefined) return undefined;
-    throw new UsageError(`--${typed} needs --restore`, {
+    const stray = Object.keys(FLAGS["Open a backup"]).find((name) => typed.has(name));
+    if (stray === undefined) return undefined;
+    throw new UsageError(`--${stray} needs --restore`, {
       advice: "a local cluster can open a backup, but it takes none, and joins no other cluster",
     });
   }
@@ -264,15 +236,15 @@ function readBackupSource(values: Values, given: ReadonlySet<string>): BackupSou
   for (const [name, isSet, advice] of conflicts)
     if (isSet) throw new UsageError(`--restore and --${name} cannot be used together`, { advice });
   const time = parseBackupTimeFlag("--restore", values.restore);
-  if (values.backupTo === "")
-    throw new UsageError("--restore needs --backup-to", {
+  if (values.backupFrom === "")
+    throw new UsageError("--restore needs --backup-from", {
       advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
     });
   const joinUrl = resolveJoinUrl(values);
   const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
   if (key === undefined)
     throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
-  return { time, location: values.backupTo, key };
+  return { time, location: values.backupFrom, key };
 }
 
 async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<Drill> {
@@ -292,11 +264,14 @@ async function withCluster<T>(
   use: () => Promise<T>,
   note?: (line: string) => void,
 ): Promise<T | undefined> {
-  const perform = async (action: ControlAction, name: string): Promise<string> => {
+  let isFormed = false;
+  const perform = async (action: ControlRequest, name: string): Promise<string> => {
+    if (action === "status")
+      return JSON.stringify(assessLocalCluster(cluster.plan, await cluster.probe(), isFormed));
     if (action !== "destroy") return `${await cluster.perform(action, name)} ${DONE[action]}`;
     if (destroyer !== undefined) return `${await destroyer.destroy(name, note)} destroyed and replaced`;
     throw new RefusedError("wrong_state", "only a signed cluster can replace a destroyed machine", {
-      advice: "use --kill, or stop this cluster and run `quorate up --signed --rm`",
+      advice: "use `quorate up kill`, or stop this cluster and run `quorate up --signed --rm`",
     });
   };
   let closeControlSocket: (() => void) | undefined;
@@ -307,7 +282,8 @@ async function withCluster<T>(
       if (!signal.aborted) throw error;
     });
     if (signal.aborted) return undefined;
-    return (await Promise.race([signalled, cluster.form(note)])) === undefined ? await use() : undefined;
+    isFormed = (await Promise.race([signalled, cluster.form(note)])) === undefined;
+    return isFormed ? await use() : undefined;
   } finally {
     closeControlSocket?.();
     await cluster.supervisor.stop();
@@ -435,10 +411,4 @@ function formatSummary(
   const proxies = members.length > size ? ` and ${plural(members.length - size, "proxy", "proxies")}` : "";
   const service = bootstrap === "restored" ? "" : `discovery on ${servicePort}, DNS on ${dnsPort}; `;
   return `${plural(size, "member")}${proxies} for clients on ${ports}; ${service}data and logs in ${path}`;
-}
-
-/** Prefers a relative path, which reads better and fits the length limit of a socket's path. */
-function shortenPath(path: string): string {
-  const fromHere = relative("", path) || ".";
-  return fromHere.startsWith("..") ? resolve(path) : fromHere;
 }

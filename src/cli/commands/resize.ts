@@ -1,18 +1,18 @@
-/** `quorate token resize`: changes the size of a signed token, and removes the surplus members. */
+/** `quorate resize`: changes the size of a signed token, and removes the surplus members. */
 
 import type { Removal } from "#agent/membership/remove-members.ts";
-import { defineCommand, printNote } from "#cli/support/command.ts";
-import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
-import { createDeadline, defineRemovalFlags } from "#cli/support/removal-flags.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { OPEN_TOKEN_SIZE, resizeToken } from "#client/signed/manage-token.ts";
 import { countReportedVoters } from "#client/signed/next-report.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import { defineCommand, printNote } from "../support/command.ts";
+import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "../support/open-signed-token.ts";
+import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";
 
-const HELP = `quorate token resize: grow or shrink a running cluster
+const HELP = `quorate resize: grow or shrink a running cluster
 
-Usage: quorate token resize [JOIN_URL] SIZE [FLAGS]
+Usage: quorate resize SIZE [FLAGS]
 
 To grow a cluster, the command only needs the join URL. It raises the token's size, so that more
 machines can join.
@@ -26,23 +26,18 @@ Exit codes: 0 the token has that size, 1 the resize was rejected or timed out, 2
 `;
 
 export const resize = defineCommand({
-  flags: { Token: JOIN_URL_FLAGS, ...defineRemovalFlags("2m") },
+  flags: { Cluster: JOIN_URL_FLAGS, ...defineRemovalFlags("2m") },
   help: HELP,
-  examples: ["quorate token resize 5"],
-  argumentsMax: 2,
+  examples: ["quorate resize 5"],
+  argumentsMax: 1,
   argumentWords: [],
-  async run(values, args) {
-    const given = args.at(-1) ?? "";
-    const named = args.at(-2);
+  async run(values, [given = ""], { typed }) {
     if (!/^[1-9]\d{0,8}$/.test(given))
       throw new UsageError(`the size is ${JSON.stringify(given)}`, {
         advice: "expected a number of members, such as 5",
       });
-    // An empty argument may come from an unset variable in a script, so it must not default to the cluster in the
-    // environment.
-    if (named === "") throw new UsageError("the join URL is empty");
     const size = Number(given);
-    const joinUrl = named ?? resolveJoinUrl(values);
+    const joinUrl = resolveJoinUrl(values);
     // A damaged join URL must be rejected here, and not later by the deadline's timer.
     const page = toPageUrl(joinUrl);
     const signal = createDeadline(values.timeout, () => `the discovery service at ${page}`);
@@ -50,8 +45,8 @@ export const resize = defineCommand({
     const { report } = await token.read();
     const shrinks = report !== undefined && report.members.length > size;
     if (shrinks) {
-      if (named === undefined) printNote(`shrinking the cluster of ${page}`);
-      const { openRemoval } = await import("#cli/support/open-removal.ts");
+      if (!typed.has("join-url")) printNote(`shrinking the cluster of ${page}`);
+      const { openRemoval } = await import("../support/open-removal.ts");
       await shrink(await openRemoval({ token, cluster: report, signal }, values), size);
     }
     const missing = shrinks ? 0 : size - countReportedVoters(await resizeToken(token, size));
@@ -62,7 +57,7 @@ export const resize = defineCommand({
 });
 
 /**
- * Lowers the token's size and removes the surplus members. The import is dynamic, so that the other `token` commands do
+ * Lowers the token's size and removes the surplus members. The import is dynamic, so that growing a cluster does
  * not load the member API.
  */
 async function shrink(removal: Removal, size: number): Promise<void> {

@@ -1,0 +1,47 @@
+/** The command lines of earlier releases that no longer work, and what to type instead. Pure. */
+import { UsageError } from "#lib/errors.ts";
+
+/** The commands whose second word is part of their name. */
+const GROUPS = ["backup", "registry", "token"];
+
+/** These commands used to take the join URL as `--discovery`. `join` and `ctl` still have that flag, and check its value. */
+const JOIN_URL_COMMANDS = [
+  ...["adopt", "credentials", "doctor", "leave", "recover", "resize", "restore", "status", "up"],
+  ...["backup now", "backup list", "backup fetch", "token show", "token extend", "token delete"],
+];
+
+/** The new command, by the old command and its flag. If a line has several old spellings, the first entry counts. */
+const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
+  ["token resize", "resize SIZE [--join-url JOIN_URL]"],
+  ["backup --now", "backup now"],
+  ["backup --from", "backup list|fetch [FILE] --backup-from DIR|S3URL"],
+  ["backup --list", "backup list"],
+  ...["to", "keep", "data", "data-dir", "store"].map(
+    (flag) => [`backup --${flag}`, "registry backup"] as const,
+  ),
+  ["registry backup --from", "registry backup --backup-from DIR|S3URL [FILE]"],
+  ...["kill", "pause", "resume", "start", "destroy"].map(
+    (word) => [`up --${word}`, `up ${word} NAME`] as const,
+  ),
+  ["up --backup-to", "up --restore TIME --backup-from DIR|S3URL"],
+  ...JOIN_URL_COMMANDS.map(
+    (command) => [`${command} --discovery`, `${command} --join-url JOIN_URL`] as const,
+  ),
+]);
+
+/**
+ * Checks the words after `quorate`. Those after `--` belong to another program.
+ * @throws UsageError that shows the new command. It repeats none of the values, because they may be secret.
+ */
+export function checkSpelling(words: readonly string[]): void {
+  const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
+  const [first = "", second = ""] = own;
+  const command = GROUPS.includes(first) && /^\w/.test(second) ? `${first} ${second}` : first;
+  const flags = own.flatMap((word) => /^--?(\w[\w-]*)/.exec(word)?.[1] ?? []);
+  const spellings = [command, ...flags.map((flag) => `${command} --${flag}`)];
+  for (const [old, replacement] of REPLACEMENTS)
+    if (spellings.includes(old))
+      throw new UsageError(`\`quorate ${old}\` has been replaced`, {
+        advice: `use \`quorate ${replacement}\``,
+      });
+}
