@@ -190,7 +190,7 @@ export async function runCli(
       return found === undefined ? 1 : 0;
     }
     checkCommandNotRemoved(`quorate ${name}`);
-    checkSpelling(words);
+    checkSpelling([name, ...rest]);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).createUnknownCommandError(

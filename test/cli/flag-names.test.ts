@@ -5,8 +5,6 @@ import { expect, test } from "vitest";
 import { CLI_COMMANDS } from "#cli/run.ts";
 import { listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
-import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { loadAllManuals } from "./support/all-manuals.ts";
 
 /** The variables that several commands describe in different words, and the one thing that each means. */
@@ -43,11 +41,11 @@ test("a flag of quorate's own takes the same kind of value in every command", ()
   expect(mixed.map(([name]) => name)).toEqual([]);
 });
 
-test("a former name is no flag's current name, except for the TLS files of doctor and etcdctl 2", () => {
+test("a former name is no flag's current name, except for the TLS files of etcdctl 2", () => {
   const former = new Set(flags.flatMap(([, { formerNames = [] }]) => formerNames));
   expect(new Set(flags.map(([name]) => name).filter((name) => former.has(name)))).toEqual(
-    // Doctor also uses the first three for the service. etcdctl 2 gave a client's files the same names as a server's.
-    new Set(["cacert", "cert", "key", "cert-file", "key-file"]),
+    // etcdctl 2 gave a client's files the same names as a server's.
+    new Set(["cert-file", "key-file"]),
   );
 });
 
@@ -59,13 +57,7 @@ test("every command with --cacert takes the service's CA as --discovery-cacert, 
   expect(lacking.map(([name]) => name)).toEqual([]);
 });
 
-test("the former names of --discovery and --peer-urls still work", async () => {
+test("discover waits for its peers regardless of QUORATE_TIMEOUT, which limits single requests", async () => {
   const discover = mergeFlagGroups((await CLI_COMMANDS["discover"]?.load())?.flags ?? {});
-  const environment = { QUORATE_TOKEN_URL: "u", QUORATE_TIMEOUT: "1s" };
-  expect(parseFlags({ discover }, ["--peer-url=p"], environment).values).toMatchObject({
-    discovery: "u",
-    peerUrls: ["p"],
-    timeout: 0,
-  });
-  expect(readFlags(GLOBAL_FLAGS, ["--discovery-url=u"]).given).toEqual(new Map([["discovery", "u"]]));
+  expect(parseFlags({ discover }, [], { QUORATE_TIMEOUT: "1s" }).values).toMatchObject({ timeout: 0 });
 });

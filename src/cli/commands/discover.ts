@@ -13,21 +13,12 @@ import { registerV2 } from "#client/v2/protocol.ts";
 import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
-import {
-  choice,
-  duration,
-  formatDuration,
-  list,
-  text,
-  withFormerName,
-  withoutVariable,
-} from "#lib/flags/flags.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import { choice, duration, formatDuration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
-import { TLS_FLAGS } from "../support/client-flags.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
 import { waitForStopSignal } from "../support/stop-signal.ts";
@@ -37,15 +28,9 @@ const TIMEOUT_MAX_MS = 500 * 3_600_000;
 
 const FLAGS = {
   Member: {
-    discovery: withFormerName(
-      "token-url",
-      text("discovery URL; must be identical on every member", "", "URL"),
-    ),
+    discovery: text("discovery URL; must be identical on every member", "", "URL"),
     name: text("unique name of this member", "", "NAME"),
-    "peer-urls": withFormerName(
-      "peer-url",
-      list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
-    ),
+    "peer-urls": list("peer URLs of this member, such as http://HOST:2380", { placeholder: "URL" }),
   },
   Output: {
     format: choice("output format", FORMATS, "env"),
@@ -54,7 +39,7 @@ const FLAGS = {
     ),
   },
   ...NAME_SERVER_FLAGS,
-  TLS: TLS_FLAGS,
+  TLS: DISCOVERY_TLS_FLAGS,
 };
 
 /** The advice after a timeout, by how far the registration got. */

@@ -4,7 +4,11 @@ import { UsageError } from "#lib/errors.ts";
 /** The commands whose second word is part of their name. */
 const GROUPS = ["backup", "registry", "token"];
 
-/** These commands used to take the join URL as `--discovery`. `join` and `ctl` still have that flag, and check its value. */
+const TOKEN_COMMANDS = ["list", "show", "extend", "delete", "networks", "purge"].map(
+  (word) => `token ${word}`,
+);
+const SERVICE_COMMANDS = ["new", "discover", ...TOKEN_COMMANDS];
+/** `join` and `ctl` are missing, because they still have `--discovery`, and check its value themselves. */
 const JOIN_URL_COMMANDS = [
   ...["adopt", "credentials", "doctor", "leave", "recover", "resize", "restore", "status", "up"],
   ...["backup now", "backup list", "backup fetch", "token show", "token extend", "token delete"],
@@ -19,15 +23,38 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ...["to", "keep", "data", "data-dir", "store"].map(
     (flag) => [`backup --${flag}`, "registry backup"] as const,
   ),
-  ["registry backup --from", "registry backup --backup-from DIR|S3URL [FILE]"],
   ...["kill", "pause", "resume", "start", "destroy"].map(
     (word) => [`up --${word}`, `up ${word} NAME`] as const,
   ),
-  ["up --backup-to", "up --restore TIME --backup-from DIR|S3URL"],
-  ...JOIN_URL_COMMANDS.map(
-    (command) => [`${command} --discovery`, `${command} --join-url JOIN_URL`] as const,
+  ...renameFlags(JOIN_URL_COMMANDS, ["discovery"], "--join-url JOIN_URL"),
+  ...renameFlags(["up"], ["backup-to"], "--restore TIME --backup-from DIR|S3URL"),
+  ...renameFlags(["registry backup"], ["from"], "--backup-from DIR|S3URL [FILE]"),
+  ...renameFlags(["up", "registry backup"], ["data"], "--data-dir DIR"),
+  ...renameFlags(["discover", "ctl"], ["token-url", "discovery-url"], "--discovery URL"),
+  ...renameFlags(["discover"], ["peer-url"], "--peer-urls URL"),
+  ...renameFlags(SERVICE_COMMANDS, ["cacert", "ca-file"], "--discovery-cacert FILE"),
+  ...renameFlags(
+    SERVICE_COMMANDS,
+    ["cert", "cert-file", "key"],
+    "--discovery-cert FILE --discovery-key FILE",
+  ),
+  ...renameFlags(["discover"], ["key-file"], "--discovery-key FILE"),
+  ...renameFlags(
+    ["new", "adopt", "recover", "restore", ...TOKEN_COMMANDS],
+    ["key-file"],
+    "--access-key-file FILE",
   ),
 ]);
+
+function renameFlags(
+  commands: readonly string[],
+  flags: readonly string[],
+  replacement: string,
+): [string, string][] {
+  return commands.flatMap((command) =>
+    flags.map((flag): [string, string] => [`${command} --${flag}`, `${command} ${replacement}`]),
+  );
+}
 
 /**
  * Checks the words after `quorate`. Those after `--` belong to another program.

@@ -4,31 +4,18 @@ import type { NewToken } from "#client/client-types.ts";
 import { DiscoveryClient } from "#client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
-import {
-  duration,
-  type FlagValues,
-  integer,
-  type MergedGroups,
-  text,
-  withAlias,
-  withFormerName,
-} from "#lib/flags/flags.ts";
+import { duration, type FlagValues, integer, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { readPkiFile } from "#wire/pki/reloading.ts";
-import { TLS_FLAGS } from "./client-flags.ts";
 import { InstalledService } from "./installed-service.ts";
 
 export const SERVICE_FLAGS = {
   Service: {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
-    // QUORATE_KEY_FILE names a server's private key, so the former name works only as a flag.
-    "access-key-file": withAlias(
-      "key-file",
-      text("file with your creation key or admin key for the service", "", "FILE"),
-    ),
+    "access-key-file": text("file with your creation key or admin key for the service", "", "FILE"),
     timeout: duration("timeout for each request", "10s", 1, 3_600_000),
   },
-  TLS: { ...TLS_FLAGS, "discovery-key": withFormerName("key", DISCOVERY_TLS_FLAGS["discovery-key"]) },
+  TLS: DISCOVERY_TLS_FLAGS,
 };
 
 export const SETTING_FLAGS = {
@@ -85,15 +72,11 @@ export function createServiceClient(
   isAdmin = false,
 ): DiscoveryClient {
   const { url = values.server, caFile = "", serverName } = installed?.readAddress() ?? {};
-  // --key-file is also a former name of --discovery-key, and keeps that meaning if the certificate has no other key.
-  const isTlsKey = values.discoveryCert !== "" && values.discoveryKey === "";
-  const tls = getDiscoveryTlsFiles(isTlsKey ? { ...values, discoveryKey: values.accessKeyFile } : values);
+  const tls = getDiscoveryTlsFiles(values);
   return new DiscoveryClient(url, {
     tls: { ...tls, caFile: tls.caFile || caFile },
     serverName,
-    key:
-      (isTlsKey ? undefined : readAccessKey(values.accessKeyFile)) ??
-      (isAdmin ? installed?.readAdminKey() : undefined),
+    key: readAccessKey(values.accessKeyFile) ?? (isAdmin ? installed?.readAdminKey() : undefined),
     timeoutMs: values.timeout,
   });
 }

@@ -24,18 +24,18 @@ const DISCOVERY_SRV = text("domain whose SRV records list the client endpoints",
 const USER = text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]");
 
 /**
- * Each flag but `--join-url` has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases
- * and the former names are those of etcdctl 2, which many guides still use.
+ * Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases and the former
+ * names are those of etcdctl 2, which many guides still use.
  */
 export const GLOBAL_FLAGS = {
   endpoints: withAlias("C", withFormerName("endpoint", withFormerName("peers", ENDPOINTS))),
   "discovery-srv": withAlias("D", withShort("d", DISCOVERY_SRV)),
   "discovery-srv-name": text("suffix of the SRV service name: _etcd-client-NAME._tcp", "", "NAME"),
   "name-server": NAME_SERVER_FLAG,
-  discovery: withFormerName("discovery-url", {
+  discovery: {
     ...text("discovery URL of the cluster, to look up its members", "", "URL"),
     parse: rejectEmpty,
-  }),
+  },
   "join-url": joinUrlFlag("join URL of the cluster; without endpoints, it defaults to QUORATE_JOIN_URL"),
   ...withVariablePrefix(QUORATE_PREFIX, { ...SECRET_FLAGS, ...DISCOVERY_TLS_FLAGS }),
   "insecure-discovery": boolean(

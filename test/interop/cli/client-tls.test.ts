@@ -26,8 +26,8 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
     return url;
   };
   const url = await start(own, "--client-cert-auth", "--trusted-ca-file", authority.ca);
-  const trusting = ["--ca-file", authority.ca];
-  const known = [...trusting, "--cert-file", client.cert, "--key-file", client.key];
+  const trusting = ["--discovery-cacert", authority.ca];
+  const known = [...trusting, "--discovery-cert", client.cert, "--discovery-key", client.key];
 
   const token = await quorate(lab, "new", "--server", url, "--size", "3", ...known);
   expect(token).toEqual({
@@ -41,14 +41,6 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
   expect(printed.code).toBe(0);
   expect(printed.output).toContain("ETCD_INITIAL_CLUSTER=a=https://10.0.0.1:2380");
 
-  const files = [
-    "--discovery-cacert",
-    authority.ca,
-    "--discovery-cert",
-    client.cert,
-    "--discovery-key",
-    client.key,
-  ];
   for (const kind of ["open", "signed"]) {
     const created = await quorate(
       lab,
@@ -57,7 +49,7 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
       url,
       "--size=1",
       `--signed=${kind === "signed"}`,
-      ...files,
+      ...known,
     );
     const peer = `http://127.0.0.1:${await getFreePort()}`;
     const served = `http://127.0.0.1:${await getFreePort()}`;
@@ -71,8 +63,8 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
     const discovery = `${flag}=${/^(?:https|quorate):\/\/\S+$/m.exec(created.output)?.[0]}`;
     const command =
       kind === "signed"
-        ? ["join", discovery, ...files, `--agent-port=${await getFreePort()}`, "--", "quorate", "node"]
-        : ["node", discovery, ...files];
+        ? ["join", discovery, ...known, `--agent-port=${await getFreePort()}`, "--", "quorate", "node"]
+        : ["node", discovery, ...known];
     const node = lab.start(kind, QUORATE, [...command, `--name=${kind}`, ...urls]);
     const [line] = await node.waitForOutput(/ready to serve client requests|unknown authority/);
     expect(line).toContain("ready");
@@ -92,7 +84,7 @@ test("new, discover and node work with mutual TLS, and explain a missing CA or c
     code: 1,
     output: `quorate: cannot reach ${misnamed}: its certificate is for another name`,
   });
-  const garbage = await quorate(lab, "new", "--server", url, "--ca-file", QUORATE);
+  const garbage = await quorate(lab, "new", "--server", url, "--discovery-cacert", QUORATE);
   expect(garbage.code).toBe(1);
   expect(garbage.output).toMatch(/^quorate: [^\n]+$/);
 });

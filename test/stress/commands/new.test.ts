@@ -149,7 +149,7 @@ describe("quorate new fails with one line", () => {
   });
 
   test("when the CA file cannot be read", async () => {
-    const { code, stderr } = await quorate(["new", "--ca-file", "/no/such/ca.pem"]);
+    const { code, stderr } = await quorate(["new", "--discovery-cacert", "/no/such/ca.pem"]);
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: cannot read \/no\/such\/ca\.pem: ENOENT[^\n]*\n$/);
   });
@@ -157,7 +157,7 @@ describe("quorate new fails with one line", () => {
   test.each([
     [["--server", "discovery.example.com"], "expected a URL such as https://discovery.example.com"],
     [["--size", "0"], "expected a whole number from 1 to 1000"],
-    [["--cert-file", "x.pem"], "--discovery-cert and --discovery-key must be set together"],
+    [["--discovery-cert", "x.pem"], "--discovery-cert and --discovery-key must be set together"],
   ])("on the bad usage %j", async (args, message) => {
     const { code, stderr } = await runHere(["new", ...args]);
     expect(code).toBe(2);
@@ -172,7 +172,7 @@ test("quorate new sends exactly one key, and never loses or overwrites an owner 
     runAgainst(
       ({ headers }, response) =>
         response.setHeader("X-Quorate-Owner-Key", `for ${headers.authorization}`).end(URL_GIVEN),
-      `--key-file=${folder}/key`,
+      `--access-key-file=${folder}/key`,
       ...args,
     );
   writeFileSync(`${folder}/key`, "# ours\nteam-a a#b\n");

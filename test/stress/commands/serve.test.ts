@@ -218,7 +218,7 @@ test("a running service's registry is backed up, and restored as `quorate regist
   const saved = join(folder(), "saved.db");
   const first = await start(data);
   const kept = new URL(await (await fetch(`${first.url}/new?size=1`)).text()).pathname;
-  expect(await quorate(["registry", "backup", "--data", data, saved])).toMatchObject({
+  expect(await quorate(["registry", "backup", "--data-dir", data, saved])).toMatchObject({
     code: 0,
     stdout: `Registry saved at ${saved}: 1 token, 0 members\n`,
   });
@@ -232,7 +232,7 @@ test("a running service's registry is backed up, and restored as `quorate regist
   expect((await fetch(second.url + kept)).status).toBe(200);
   expect((await fetch(second.url + lost)).status).toBe(404);
 
-  expect(await quorate(["registry", "backup", "--data", data])).toMatchObject({
+  expect(await quorate(["registry", "backup", "--data-dir", data])).toMatchObject({
     code: 2,
     stderr: "quorate: missing FILE, --to or --backup-from; see `quorate registry backup --help`\n",
   });

@@ -89,7 +89,7 @@ export class Quorate {
   /** `quorate new --signed`. @returns the join URL. */
   async newSignedToken(size = 3): Promise<string> {
     const { place, tls } = this.#options;
-    const trust = tls === undefined ? [] : ["--cacert", tls.ca];
+    const trust = tls === undefined ? [] : ["--discovery-cacert", tls.ca];
     const args = ["new", "--signed", `--size=${size}`, `--server=${this.url}`, ...trust];
     // Notes on standard error surround the URL.
     return /^quorate(?:\+http)?:\/\/\S+$/m.exec(await this.#lab.ok(QUORATE, args, { place }))?.[0] ?? "";

@@ -53,7 +53,7 @@ test("a bucket and a discovery service are trusted and proxied by the same varia
   const endpoint = { AWS_ENDPOINT_URL: `https://127.0.0.1:${tlsPort}`, AWS_REGION: "us-east-1" };
   const stored = await backUp("trust", { ...env, ...endpoint, ...trusted, AWS_CA_BUNDLE: other });
   expect(stored.output).toMatch(/unknown authority; add its CA to the file in AWS_CA_BUNDLE/);
-  const create = ["new", `--server=https://127.0.0.1:${servicePort}`, "--cacert", other];
+  const create = ["new", `--server=https://127.0.0.1:${servicePort}`, "--discovery-cacert", other];
   expect((await lab.run(QUORATE, create, { env: trusted })).output).toMatch(/unknown authority/);
 });
 

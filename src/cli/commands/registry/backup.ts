@@ -19,13 +19,7 @@ import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-back
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
-import {
-  type FlagValues,
-  type MergedGroups,
-  text,
-  withFormerName,
-  withoutVariable,
-} from "#lib/flags/flags.ts";
+import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
@@ -47,7 +41,11 @@ const FLAGS = {
     ),
   },
   Registry: {
-    "data-dir": withFormerName("data", text("data directory of `quorate serve`", "./quorate-data", "DIR")),
+    "data-dir": {
+      ...text("data directory of `quorate serve`", "./quorate-data", "DIR"),
+      // The service still reads this variable, and the two commands often share its settings.
+      fallbackVariable: "QUORATE_DATA",
+    },
   },
   Store: STORE_FLAGS,
 };

@@ -18,7 +18,6 @@ import {
   integer,
   type MergedGroups,
   text,
-  withFormerName,
   withoutVariable,
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
@@ -75,10 +74,7 @@ const FLAGS = {
   },
   Data: {
     "data-dir": withoutVariable(
-      withFormerName(
-        "data",
-        text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
-      ),
+      text("directory for data and logs; reuse it to restart the same cluster", DEFAULT_FOLDER, "DIR"),
     ),
     rm: boolean("delete the data on exit; without --data-dir, use a temporary directory"),
   },

@@ -18,7 +18,7 @@ test("creates missing parents, accepts an existing directory and rejects a file"
 });
 
 test.runIf(process.platform === "linux")("quorate up fails on a data directory below /proc", () => {
-  const ended = spawnSync(QUORATE, ["up", "--data=/proc/x"], {
+  const ended = spawnSync(QUORATE, ["up", "--data-dir=/proc/x"], {
     encoding: "utf8",
     timeout: 20_000,
     killSignal: "SIGKILL",
