@@ -1,20 +1,24 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
-
 import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl } from "#client/signed/join-url.ts";
+import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
 import { chooseTls } from "#tools/doctor/choose-tls.ts";
 import { diagnose } from "#tools/doctor/diagnose.ts";
+import type { LocalService } from "#tools/doctor/diagnose-service.ts";
+import type { ServiceUnit } from "#tools/doctor/files/unit.ts";
+import { error, type ReportSection, unchecked } from "#tools/doctor/finding.ts";
+import { requireExpectedError } from "#tools/doctor/node-messages.ts";
 import { countFindings, describeReport, isHealthy } from "#tools/doctor/report.ts";
 import { readSubject } from "#tools/doctor/subject.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
-import { inspectServiceUnit, toLocalService } from "../support/inspect-service-unit.ts";
-import { InstalledService } from "../support/installed-service.ts";
+import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";
 import { PEER_TLS_FLAGS } from "../support/open-agents.ts";
 import { JOIN_URL_FLAGS } from "../support/open-signed-token.ts";
 
@@ -137,4 +141,39 @@ function addJoinUrl(targets: readonly string[], flags: JoinUrlFlags): readonly s
   const isNamed = Boolean(flags.joinUrl || flags.secretFile);
   const found = isNamed || (targets.length === 0 && !hasClientEndpoints()) ? findJoinUrl(flags) : undefined;
   return found !== undefined && (isNamed || isJoinUrl(found)) ? [...targets, found] : targets;
+}
+
+interface InspectedService {
+  readonly section: ReportSection;
+  /** Undefined if the settings do not say where the service listens. */
+  readonly service?: LocalService;
+}
+
+/**
+ * Checks the settings of a unit that starts `quorate serve` with the service's own parser. Settings that it rejects
+ * become a finding.
+ */
+function inspectServiceUnit({ name, origin, argv, environment, findings }: ServiceUnit): InspectedService {
+  const section: ReportSection = { name: "flags", seen: `starts a discovery service (${origin})`, findings };
+  try {
+    const options = readServeOptions(argv, environment);
+    if (options === undefined) throw new UsageError("with --help, the program prints a message and exits");
+    return { section, service: toLocalService(options) };
+  } catch (failure) {
+    const { code, message, problem, advice = "run doctor with sudo" } = requireExpectedError(failure);
+    const finding =
+      code === "file_unreadable"
+        ? unchecked(code, problem, advice)
+        : error(
+            "flags_refused",
+            hideSecrets(`the service cannot start with these settings: ${message}`),
+            `correct that setting, and run \`systemctl restart ${name}\`; \`quorate serve --help\` lists all settings`,
+          );
+    return { section: { ...section, findings: [...findings, finding] } };
+  }
+}
+
+function toLocalService(options: ServeOptions): LocalService {
+  const { url, caFile } = chooseServiceAddress(options);
+  return { url, certFile: caFile, publicUrl: options.publicUrl };
 }

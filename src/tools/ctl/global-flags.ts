@@ -24,7 +24,7 @@ const DISCOVERY_SRV = text("domain whose SRV records list the client endpoints",
 const USER = text("NAME:PASSWORD, or NAME to prompt for the password", "", "NAME[:PASSWORD]");
 
 /**
- * Each flag has an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases and the former
+ * Most flags have an environment variable. For example, `--write-out` has `ETCDCTL_WRITE_OUT`. The aliases and the former
  * names are those of etcdctl 2, which many guides still use.
  */
 export const GLOBAL_FLAGS = {

@@ -16,9 +16,8 @@ import { classifyReach } from "#tools/doctor/hosts.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";
-import { finishRotation } from "./finish-rotation.ts";
-import { inspectPredecessor } from "./inspect-predecessor.ts";
 import { readEndpoints } from "./read-endpoints.ts";
+import { finishRotation, inspectPredecessor } from "./replace-secret.ts";
 
 const HELP = `quorate adopt: create a signed token for a running cluster
 

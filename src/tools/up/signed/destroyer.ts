@@ -1,12 +1,13 @@
 /** Destroys a machine and boots a blank one in its place, as an auto-scaling group would. The agents do the rest. */
 import { setTimeout as pause } from "node:timers/promises";
 import { RefusedError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { MSG } from "#lib/log/log-messages.ts";
 import type { Child } from "../child.ts";
 import type { ClusterFolder } from "../folder.ts";
 import type { LocalCluster } from "../local-cluster.ts";
 import { formatClientUrl } from "../plan.ts";
 import { checkSurvivors } from "./check-survivors.ts";
-import { describeProgress } from "./describe-progress.ts";
 import type { SignedAccess } from "./signed-access.ts";
 
 type Note = (line: string) => void;
@@ -91,4 +92,14 @@ export class Destroyer {
     const seconds = ((performance.now() - began) / 1000).toFixed(1);
     note?.(`the new ${child.name} is a voting member after ${seconds} s`);
   }
+}
+
+/** Picks the steps of a replacement from a machine's log, which the agent shares with its member. */
+function describeProgress(log: string): readonly string[] {
+  return log.split("\n").flatMap((line) => {
+    const { msg, reason } = parseJsonObject(line) ?? {};
+    if (msg === MSG.waitingToJoin) return [`waits: ${String(reason)}`];
+    if (msg === MSG.deadMemberRemoved) return ["removed the dead member from the cluster"];
+    return msg === MSG.machineAdded ? ["was added, and is copying the data"] : [];
+  });
 }

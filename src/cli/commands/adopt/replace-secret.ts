@@ -1,16 +1,19 @@
-/** Finds the cluster whose secret is to be replaced, and what its new token inherits. */
+/** The first and the last step of replacing a secret: finding what the new token inherits, and `quorate adopt --finish`. */
 import { readHints } from "#agent/api/find-machines.ts";
-import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { openStore } from "#agent/backup/backup-store.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import { decideTakeover } from "#agent/rules/lineage.ts";
-import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import type { Predecessor } from "#agent/token/adopt-cluster.ts";
+import { BOTH_JOIN_URLS, type ClusterMembers } from "#agent/rules/machine-status.ts";
+import { deletePredecessor, type Predecessor } from "#agent/token/adopt-cluster.ts";
 import { formatSettings } from "#agent/token/report-cluster.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { RefusedError, toProblem } from "#lib/errors.ts";
+import { RefusedError, toProblem, UsageError } from "#lib/errors.ts";
+import { plural } from "#lib/plural.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
 import { readEndpoints } from "./read-endpoints.ts";
@@ -84,4 +87,56 @@ async function queryAgents(values: AdoptValues): Promise<Inspection> {
   const { data, lineage } = serving ?? {};
   const replaces = decideTakeover(cluster.clusterId, lineage, undefined)?.replaces;
   return { cluster, known: { size, generation: data?.generation, replaces } };
+}
+
+/**
+ * Deletes the old token, and on request its backups, and says what remains. It is safe to repeat.
+ * @throws RefusedError rotation_incomplete, backup_missing; the errors of `SignedToken` and `BackupStore`.
+ */
+export async function finishRotation(values: AdoptValues): Promise<void> {
+  const { signal } = new AbortController();
+  const agents = await openAgents(values, signal);
+  const { token, previousToken } = agents;
+  if (previousToken === undefined) throw new UsageError(`--finish needs ${BOTH_JOIN_URLS}`);
+  const { survey, hints } = await surveyAgents(agents, signal);
+  checkDone(assessCluster(survey, hints));
+
+  const location = values.deleteBackups;
+  if (location !== "") {
+    const store = await openStore({ location, keys: deriveBackupKeys(token.key) });
+    print(`Deleted ${plural(await store.deletePrevious(), "old backup")} in ${location}.`);
+  }
+  const domain = await deletePredecessor(token, previousToken);
+  print(`The old token is deleted${domain === undefined ? "" : `, and the new one owns ${domain}`}.`);
+  if (location === "" && survey.machines.some(({ takesBackups }) => takesBackups))
+    print(
+      "The old secret still reads its backups. To delete them, run this again with --delete-backups DIR|S3URL.",
+    );
+  print(
+    "If the secret has leaked, see what its holder may have left behind: quorate docs cluster/replace-secret after-a-leak",
+  );
+}
+
+function checkDone({ rotation, findings }: ClusterVerdict): void {
+  if (rotation === undefined)
+    throw new RefusedError(
+      "rotation_incomplete",
+      "this join URL is not known to replace the one in QUORATE_PREVIOUS_JOIN_URL, so nothing was deleted",
+      {
+        advice:
+          'check both variables; if they are right, run `quorate token delete "$QUORATE_PREVIOUS_JOIN_URL"`',
+      },
+    );
+  if (rotation.step !== "done" || findings.some(({ code }) => code === "secrets_swapped"))
+    throw new RefusedError(
+      "rotation_incomplete",
+      "a machine may still use the secret in QUORATE_PREVIOUS_JOIN_URL, so nothing was deleted",
+      {
+        advice: "run `quorate status`, and do what it says",
+      },
+    );
+}
+
+function print(line: string): void {
+  process.stdout.write(`${toPrintable(line)}\n`);
 }
