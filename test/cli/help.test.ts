@@ -31,7 +31,7 @@ function parse(words: readonly string[]): string {
   const name = ["quorate", first, ...(ctl?.words ?? (isNested ? [second] : []))].join(" ");
   const { flags, subcommands } = must(manuals.get(name), () => `${name} is no command`);
   // Of the commands that have subcommands, only `up` also runs by itself.
-  if (name !== "quorate up") expect(subcommands).toBeUndefined();
+  expect(subcommands !== undefined).toBe(name === "quorate up");
   const rest = words.slice(isNested ? 2 : 1);
   const readNode = (argv: readonly string[]): unknown => readNodeConfig(argv, {}, createLogger("fatal"));
   if (ctl !== undefined) readFlags(mergeFlagGroups(flags), ctl.rest);

@@ -10,8 +10,21 @@ const TOKEN_COMMANDS = ["list", "show", "extend", "delete", "networks", "purge"]
 const SERVICE_COMMANDS = ["new", "discover", ...TOKEN_COMMANDS];
 /** `join` and `ctl` are missing, because they still have `--discovery`, and check its value themselves. */
 const JOIN_URL_COMMANDS = [
-  ...["adopt", "credentials", "doctor", "leave", "recover", "resize", "restore", "status", "up"],
-  ...["backup now", "backup list", "backup fetch", "token show", "token extend", "token delete"],
+  "adopt",
+  "credentials",
+  "doctor",
+  "leave",
+  "recover",
+  "resize",
+  "restore",
+  "status",
+  "up",
+  "backup now",
+  "backup list",
+  "backup fetch",
+  "token show",
+  "token extend",
+  "token delete",
 ];
 
 /** The new command, by the old command and its flag. If a line has several old spellings, the first entry counts. */
