@@ -106,6 +106,13 @@ test("the registry's backups are decrypted with a file that holds SERVER/TOKEN#S
   await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
   const secretFile = join(createTemporaryFolder(), "secret");
   writeFileSync(secretFile, `https://discovery.example.com/${"0".repeat(48)}#${secret}\n`);
-  const { stdout } = await quorate(["registry", "backup", "--from", folder, "--secret-file", secretFile]);
+  const { stdout } = await quorate([
+    "registry",
+    "backup",
+    "--backup-from",
+    folder,
+    "--secret-file",
+    secretFile,
+  ]);
   expect(stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
 });
