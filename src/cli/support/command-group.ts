@@ -43,7 +43,7 @@ export function withSubcommands(main: Command, entries: Readonly<Record<string, 
     async run(argv, warnings) {
       const [first = "", ...rest] = argv;
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
-      if (entry !== undefined) return await entry.run(rest, warnings);
+      if (entry !== undefined) return entry.run(rest, warnings);
       return parseFlags(main.flags, argv, {}).help
         ? printHelp(formatManual(manual))
         : main.run(argv, warnings);

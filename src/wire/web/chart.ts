@@ -1,6 +1,7 @@
 /** A small chart with a caption and a text alternative. It is SVG without inline styles, which the CSP forbids. */
+
 import { html } from "hono/html";
-import type { Markup } from "./page.ts";
+import type { Markup } from "./components.ts";
 
 /** The size of a chart in SVG units. The page scales it. */
 const WIDTH = 120;

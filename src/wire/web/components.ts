@@ -1,6 +1,8 @@
 /** The small parts from which pages are built. */
 import { html } from "hono/html";
-import type { Markup } from "./page.ts";
+
+/** HTML that is already escaped. */
+export type Markup = ReturnType<typeof html>;
 
 // ---- verdicts, banners and badges
 // Each has a colour, an icon and words, so that none depends on colour alone.

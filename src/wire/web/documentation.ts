@@ -1,12 +1,13 @@
 /** Serves this version's documentation as HTML. Each page is rendered at its first request and then kept as bytes. */
+
 import { posix } from "node:path";
 import { html, raw } from "hono/html";
 import type { Tokens } from "marked";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import { copyable } from "./components.ts";
+import { copyable, type Markup } from "./components.ts";
 import { DOCUMENTS, loadMarked, PICTURES, toPageName } from "./documents.ts";
 import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
-import { getRelativeRoot, type Link, type Markup, type PageContent, renderPageResponse } from "./page.ts";
+import { getRelativeRoot, type Link, type PageContent, renderPageResponse } from "./page.ts";
 import { SEARCH, SearchPage, searchForm } from "./search-page.ts";
 
 const FOLDER = "docs/";

@@ -1,11 +1,9 @@
 /** The HTML layout and response headers shared by all pages. */
+
 import { html } from "hono/html";
 import { VERSION } from "#lib/version.ts";
 import { getAssetName } from "./assets.ts";
-import { formatMessageHtml, verdict } from "./components.ts";
-
-/** HTML that is already escaped. */
-export type Markup = ReturnType<typeof html>;
+import { formatMessageHtml, type Markup, verdict } from "./components.ts";
 
 /** `path` is relative to the root. */
 export type Link = readonly [text: string, path: string];

@@ -4,9 +4,10 @@ import { html } from "hono/html";
 import MiniSearch from "minisearch";
 import { must } from "#lib/assert.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import type { Markup } from "./components.ts";
 import { DOCUMENTS } from "./documents.ts";
 import { type OutlinePart, parseOutline } from "./outline.ts";
-import type { Markup, PageContent } from "./page.ts";
+import type { PageContent } from "./page.ts";
 import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD } from "./search-terms.ts";
 
 /** The page's name in the documentation folder. */

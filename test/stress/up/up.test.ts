@@ -67,7 +67,7 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
       /\ninfra1 +leader .*\n\nThe local cluster in \S+ is healthy\.\ncode 0\ninfra1 killed\n([^]*)code 4\n$/.exec(
         stdout,
       ) ?? [];
-    expect(json, stdout).not.toBe("");
+    expect(json, `the output was: ${stdout}`).not.toBe("");
     expect(JSON.parse(json)).toMatchObject({
       state: "down",
       machines: [{ name: "discovery" }, { name: "infra1", role: "ended" }],

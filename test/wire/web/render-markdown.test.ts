@@ -1,8 +1,7 @@
 import { raw } from "hono/html";
 import { expect, test } from "vitest";
-import { copyable } from "#wire/web/components.ts";
+import { copyable, type Markup } from "#wire/web/components.ts";
 import { renderMarkdown } from "#wire/web/documentation.ts";
-import type { Markup } from "#wire/web/page.ts";
 
 const resolveLink = (target: string) => (target === "a.md" ? "a" : undefined);
 const block = (code: string, label: string) => (copyable(raw(code), label) as Awaited<Markup>).toString();

@@ -1,4 +1,5 @@
 /** The charts, outages and table of one period, for the console's overview and the status page. */
+
 import { html } from "hono/html";
 import {
   type ActivityBucket,
@@ -15,7 +16,7 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
-import type { Markup } from "#wire/web/page.ts";
+import type { Markup } from "#wire/web/components.ts";
 import { formatShortDuration, renderDate } from "./time-text.ts";
 
 /** The maximum number of outages in the list. Earlier outages appear only in the charts. */

@@ -1,11 +1,11 @@
 /** The machines that have announced themselves, for a token's page and for the console. */
+
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listAnnouncements } from "#discovery/rules/signed/stored-messages.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { Announcement } from "#wire/signed/messages.ts";
-import { badge } from "#wire/web/components.ts";
-import type { Markup } from "#wire/web/page.ts";
+import { badge, type Markup } from "#wire/web/components.ts";
 import { renderTimeAgo } from "./time-text.ts";
 
 /** Longer URLs are truncated. `?status` returns them in full. */

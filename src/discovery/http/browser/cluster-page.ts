@@ -32,11 +32,12 @@ import {
   banner,
   copyable,
   formatMessageHtml,
+  type Markup,
   type Tone,
   tabs,
   verdict,
 } from "#wire/web/components.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
+import type { PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
 import { renderStartSection, renderUseSection } from "./command-sections.ts";

@@ -1,4 +1,5 @@
 /** A reported cluster's health, for its own page and for the console. */
+
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
@@ -12,8 +13,7 @@ import {
   type MemberCondition,
   type ReportedVerdict,
 } from "#wire/signed/reported-health.ts";
-import { badge, banner, formatMessageHtml, type Tone } from "#wire/web/components.ts";
-import type { Markup } from "#wire/web/page.ts";
+import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#wire/web/components.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 /** The maximum number of problems in the banner. `?status` returns all of them. */

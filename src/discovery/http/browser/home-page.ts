@@ -5,8 +5,8 @@ import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { banner, copyable, formatMessageHtml, verdict } from "#wire/web/components.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
+import { banner, copyable, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
+import type { PageContent } from "#wire/web/page.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 
 export interface RejectedForm {

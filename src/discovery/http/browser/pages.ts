@@ -1,4 +1,5 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
+
 import { html, raw } from "hono/html";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
@@ -6,14 +7,13 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
-import { banner, copyable, formatMessageHtml, seeOther, verdict } from "#wire/web/components.ts";
+import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#wire/web/components.ts";
 import { Documentation } from "#wire/web/documentation.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
 import {
   errorPage,
   getRelativeRoot,
   type Link,
-  type Markup,
   notFoundPage,
   type Page,
   type PageContent,

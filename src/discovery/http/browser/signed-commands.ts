@@ -1,4 +1,5 @@
 /** The commands on a signed token's page. None of them has a setting that could lower the cluster's protection. */
+
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listCurrentMembers } from "#discovery/rules/signed/current-members.ts";
@@ -6,8 +7,7 @@ import { listProtection } from "#discovery/rules/signed/list-protection.ts";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { SIDES, type Side } from "#wire/signed/protection.ts";
-import { copyable } from "#wire/web/components.ts";
-import type { Markup } from "#wire/web/page.ts";
+import { copyable, type Markup } from "#wire/web/components.ts";
 import { isLocalService } from "./start-commands.ts";
 
 const URL_FLAGS: Readonly<Record<Side, readonly string[]>> = {

@@ -1,7 +1,8 @@
 /** Dates and durations on pages. */
+
 import { html } from "hono/html";
 import { plural } from "#lib/plural.ts";
-import type { Markup } from "#wire/web/page.ts";
+import type { Markup } from "#wire/web/components.ts";
 
 const UNITS = [
   ["day", 86_400_000],

@@ -1,4 +1,5 @@
 /** Checks each part of the service for the console's overview page. */
+
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
@@ -8,8 +9,8 @@ import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ServedZone } from "#wire/discovery/about.ts";
 import { findCertificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
-import type { Tone } from "#wire/web/components.ts";
-import type { Link, Markup } from "#wire/web/page.ts";
+import type { Markup, Tone } from "#wire/web/components.ts";
+import type { Link } from "#wire/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { renderDate, renderTimeAgo } from "../browser/time-text.ts";
 import type { ZoneReport } from "../context.ts";

@@ -10,8 +10,8 @@ import {
 } from "#discovery/rules/signed/current-members.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { badge, banner } from "#wire/web/components.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, banner, type Markup } from "#wire/web/components.ts";
+import type { PageContent } from "#wire/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { getHealthBadgeText } from "../browser/health-view.ts";
 import { renderTimeAgo } from "../browser/time-text.ts";

@@ -1,4 +1,5 @@
 /** The page that lists the networks by their use of storage, and deletes their tokens in bulk after a preview. */
+
 import { html } from "hono/html";
 import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
@@ -16,8 +17,8 @@ import {
   selectNetworks,
   sumPurgeCounts,
 } from "#wire/discovery/admin-api.ts";
-import { banner, formatMessageHtml, seeOther } from "#wire/web/components.ts";
-import { getRelativeRoot, type Markup, type Page, type PageContent } from "#wire/web/page.ts";
+import { banner, formatMessageHtml, type Markup, seeOther } from "#wire/web/components.ts";
+import { getRelativeRoot, type Page, type PageContent } from "#wire/web/page.ts";
 import { readParameters } from "../admin.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";

@@ -1,12 +1,13 @@
 /** The console's overview page: the state of the service, and its activity in the last day or month. */
+
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
 import { isLoopbackHost } from "#discovery/config/serve-flags.ts";
 import { listServedZones } from "#discovery/config/zones.ts";
 import type { Period } from "#discovery/rules/activity.ts";
 import { parsePemCertificates } from "#wire/pki/key-pair.ts";
-import { badge, formatMessageHtml, verdict } from "#wire/web/components.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
+import { badge, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
+import type { PageContent } from "#wire/web/page.ts";
 import { ActivityView, PERIOD_NAMES } from "../browser/activity-view.ts";
 import type { HttpServices } from "../context.ts";
 import type { AttentionResult } from "./attention-scan.ts";

@@ -12,8 +12,8 @@ import {
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { banner, formatMessageHtml, verdict } from "#wire/web/components.ts";
-import type { Markup, PageContent } from "#wire/web/page.ts";
+import { banner, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
+import type { PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";

@@ -1,9 +1,9 @@
 /** The pages of the key browser for both APIs: a folder listing and a single key. */
+
 import { html } from "hono/html";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
-import { banner, verdict } from "#wire/web/components.ts";
-import type { Markup } from "#wire/web/page.ts";
+import { banner, type Markup, verdict } from "#wire/web/components.ts";
 import {
   type FolderEntry,
   type FolderListing,
