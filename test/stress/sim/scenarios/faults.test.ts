@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { followAdvice } from "./follow-advice.ts";
-import { Operator } from "./operator.ts";
-import { scenario } from "./script.ts";
+import { followAdvice } from "#test/sim/agent/follow-advice.ts";
+import { Operator } from "#test/sim/agent/operator.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 const OTHERS = { gone: ["m2", "m3"] };
 const NO_LOSS = "no acknowledged write will be lost";

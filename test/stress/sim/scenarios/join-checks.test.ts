@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Host } from "./host.ts";
-import { foundingScenario, scenario } from "./script.ts";
-import type { World } from "./world.ts";
+import type { Host } from "#test/sim/agent/host.ts";
+import { foundingScenario, scenario } from "#test/sim/agent/script.ts";
+import type { World } from "#test/sim/agent/world.ts";
 
 const STRONG = { peer: "derived", client: "derived" } as const;
 const WEAK = { peer: "derived", client: "tls" } as const;

@@ -1,8 +1,8 @@
 /** Scenarios for the check of whether it is safe to stop one more machine. */
 import { expect, test } from "vitest";
-import { checkSafeToStop } from "./checkers/stop-is-safe.ts";
-import type { Host } from "./host.ts";
-import { scenario } from "./script.ts";
+import { checkSafeToStop } from "#test/sim/agent/checkers/stop-is-safe.ts";
+import type { Host } from "#test/sim/agent/host.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 async function isSafe(host: Host): Promise<boolean> {
   return (await checkSafeToStop(host))?.isReady ?? false;

@@ -1,8 +1,8 @@
 /** A plan only commits if the steps after its commit will work, on the chosen machine and on those that join it. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import type { Host } from "./host.ts";
-import { type Script, scenario } from "./script.ts";
+import type { Host } from "#test/sim/agent/host.ts";
+import { type Script, scenario } from "#test/sim/agent/script.ts";
 
 const LATEST = { time: "latest" } as const;
 

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { Operator } from "./operator.ts";
-import { scenario } from "./script.ts";
+import { Operator } from "#test/sim/agent/operator.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 const LATEST = { time: "latest" } as const;
 

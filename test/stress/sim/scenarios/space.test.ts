@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { listVoters } from "./etcd/log.ts";
-import { scenario } from "./script.ts";
+import { listVoters } from "#test/sim/agent/etcd/log.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 const QUOTA = { quotaBytes: 100_000 };
 

@@ -5,6 +5,15 @@ import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { RESPONSE_TOO_LARGE } from "#etcd/state/mvcc/range-size.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { createFilledKeySpace, formatNumberedKey } from "#test/etcd/state/mvcc/support/key-spaces.ts";
+import { PlainLeases } from "#test/etcd/state/mvcc/support/leases.ts";
+import {
+  buildDelete,
+  buildPut,
+  buildRange,
+  buildTxn,
+  putOp,
+} from "#test/etcd/state/mvcc/support/requests.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
 import {
@@ -16,9 +25,6 @@ import {
   SortTarget,
 } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
-import { PlainLeases } from "./support/leases.ts";
-import { buildDelete, buildPut, buildRange, buildTxn, putOp } from "./support/requests.ts";
 
 function keySpace(): KeySpace {
   return runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set())));

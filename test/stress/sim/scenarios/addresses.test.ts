@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { isParked } from "#agent/rules/membership/decide-move.ts";
 import { must } from "#lib/assert.ts";
-import { rotateAddresses, usePrivateAddress } from "./faults.ts";
-import { foundingScenario, scenario } from "./script.ts";
-import type { World } from "./world.ts";
+import { rotateAddresses, usePrivateAddress } from "#test/sim/agent/faults.ts";
+import { foundingScenario, scenario } from "#test/sim/agent/script.ts";
+import type { World } from "#test/sim/agent/world.ts";
 
 const listIds = ({ hosts }: World) => hosts.map(({ member }) => member?.id);
 

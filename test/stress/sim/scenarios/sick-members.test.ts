@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { checkSafeToStop } from "../checkers/stop-is-safe.ts";
-import { listVoters } from "../etcd/log.ts";
-import { scenario } from "../script.ts";
+import { checkSafeToStop } from "#test/sim/agent/checkers/stop-is-safe.ts";
+import { listVoters } from "#test/sim/agent/etcd/log.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 test(
   "a leader that hangs with open ports is replaced, and stays out when it goes on",

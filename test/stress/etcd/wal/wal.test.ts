@@ -18,7 +18,6 @@ import { RecordType } from "#etcd/wal/record.ts";
 import { SegmentFile } from "#etcd/wal/segment-file.ts";
 import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import type { Entry } from "#raft/message.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
 import {
   buildEntries,
   buildEntry,
@@ -29,7 +28,8 @@ import {
   readGoldenSegment,
   temporaryFolder,
   writeSingleSegment,
-} from "./support/logs.ts";
+} from "#test/etcd/wal/support/logs.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 
 const START = { index: 0, term: 0 };
 const FIRST = { sequence: 0, index: 0 };

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createSeededRandom } from "../stress/torture/random.ts";
-import { isPossible } from "./brute-force.ts";
-import { checkHistory, type Operation } from "./history.ts";
-import { makeHistory, mutate } from "./make-history.ts";
-import { Recorder } from "./recorder.ts";
-import type { Call, Outcome } from "./register.ts";
+import { isPossible } from "#test/linearizability/brute-force.ts";
+import { checkHistory, type Operation } from "#test/linearizability/history.ts";
+import { makeHistory, mutate } from "#test/linearizability/make-history.ts";
+import { Recorder } from "#test/linearizability/recorder.ts";
+import type { Call, Outcome } from "#test/linearizability/register.ts";
+import { createSeededRandom } from "../torture/random.ts";
 
 const READ: Call = { type: "read" };
 const write = (value: string): Call => ({ type: "write", value });

@@ -1,9 +1,9 @@
 /** Scenarios in which something happens just after an agent has made its decision. */
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import { checkHealing } from "./checkers/cluster-heals.ts";
-import { changeMember } from "./etcd/log.ts";
-import { foundingScenario, scenario } from "./script.ts";
+import { checkHealing } from "#test/sim/agent/checkers/cluster-heals.ts";
+import { changeMember } from "#test/sim/agent/etcd/log.ts";
+import { foundingScenario, scenario } from "#test/sim/agent/script.ts";
 
 test(
   "a machine that has left offers its data if the recovered cluster is lost before it serves",

@@ -1,8 +1,8 @@
 /** The agent outlives a member that crashes at every start, says why, and still takes orders. */
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
-import type { Host } from "../host.ts";
-import { scenario } from "../script.ts";
+import type { Host } from "#test/sim/agent/host.ts";
+import { scenario } from "#test/sim/agent/script.ts";
 
 const readStatus = (host: Host) => must(host.agent, () => `${host.name} has no agent`).api.status();
 
