@@ -1,16 +1,15 @@
 /**
  * `npm run soak -- --api v3 --minutes 10`: runs real clusters under load and faults (test/system/node-faults,
- * test/system/v3-faults). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
+ * test/system/node-faults/v3). Exits with 1 if the clients' history is not linearizable. With `--of registry`, it runs the
  * highly available discovery service instead (test/system/registry-faults). With `--of replacement`, it replaces
  * machines (test/system/replacement), and with `--of agent` it times a replacement, a recovery and a restore. With
  * `--of upkeep`, a cluster must survive a small quota, rolling refreshes and a failing bucket by itself. With
- * `--of public`, an attacker floods a public service while its users boot clusters (test/system/public-attack).
+ * `--of public`, an attacker floods a public service while its users boot clusters (test/system/attacks/public).
  */
 import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, describeFlags, integer, list, text } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { createSeededRandom } from "#test/stress/torture/random.ts";
 import {
   type EtcdBinaries,
   etcd34,
@@ -21,14 +20,15 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import { createSeededRandom } from "#test/support/random.ts";
+import { soakPublic } from "#test/system/attacks/public/soak.ts";
 import { Faults } from "#test/system/node-faults/faults.ts";
-import { type FaultReport, runFaults } from "#test/system/node-faults/run.ts";
-import { soakPublic } from "#test/system/public-attack/soak.ts";
+import { type FaultReport, runFaults } from "#test/system/node-faults/v2/run.ts";
+import { createSeededFlags } from "#test/system/node-faults/v3/flags.ts";
+import { replace, runMixedScenario } from "#test/system/node-faults/v3/mixed-scenario.ts";
+import { runV3Faults } from "#test/system/node-faults/v3/run.ts";
 import { launchRegistryFaults, registryFaultsNeed } from "#test/system/registry-faults/launch.ts";
 import { soakReplacement } from "#test/system/replacement/soak.ts";
-import { createSeededFlags } from "#test/system/v3-faults/flags.ts";
-import { replace, runMixedScenario } from "#test/system/v3-faults/mixed-scenario.ts";
-import { runV3Faults } from "#test/system/v3-faults/run.ts";
 import { runMain } from "./run-main.ts";
 
 const KINDS: Readonly<Record<string, Found<EtcdBinaries>>> = {
@@ -71,7 +71,7 @@ const FLAGS = {
     only: text("The one replacement, agent or upkeep run to make, such as 'etcd 3.5' or quorate", "", "NAME"),
     api: text("What the load asks for", "v2", "v2 | v3"),
     story: text(
-      "What happens to them: see test/system/v3-faults/mixed-scenario.ts",
+      "What happens to them: see test/system/node-faults/v3/mixed-scenario.ts",
       "faults",
       "faults | life",
     ),

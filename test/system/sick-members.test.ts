@@ -190,7 +190,7 @@ async function startWriter(lab: Lab, patients: readonly Patient[]): Promise<Prog
     ETCDCTL_CERT: join(folder, "root.pem"),
     ETCDCTL_KEY: join(folder, "root.pem"),
   };
-  const program = join(import.meta.dirname, "replacement/writer-program.ts");
+  const program = join(import.meta.dirname, "../support/lab/fleet/writer-program.ts");
   const urls = machines.map(({ clientUrl }) => clientUrl).join();
   const writer = lab.start("writer", process.execPath, [program, urls, "100", String(VALUE_BYTES)], { env });
   await writer.waitForOutput(/written/);

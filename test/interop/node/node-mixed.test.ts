@@ -8,7 +8,7 @@ import { type EtcdBinaries, etcd34, quorateNode, requireBoth } from "#test/suppo
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
+import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/node-faults/v3/flags.ts";
 
 const LAST_WORDS = "while all-have-restarted";
 

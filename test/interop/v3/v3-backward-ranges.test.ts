@@ -3,10 +3,10 @@
  * the entry is applied, so a member that decides differently diverges.
  */
 import { expect, test } from "vitest";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, STEADY } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { type Message, RawClient } from "./errors/client.ts";
 import { fetchHashes } from "./errors/hashes.ts";
 

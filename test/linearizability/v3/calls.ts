@@ -1,5 +1,5 @@
 /** Random client calls of every kind, on few keys so that they conflict. Pure. */
-import type { Random } from "#test/stress/torture/random.ts";
+import type { Random } from "#test/support/random.ts";
 import type { Call, TxnOp } from "./keyspace.ts";
 
 /** Two prefixes, so that a watch can cover a part of the keys. */

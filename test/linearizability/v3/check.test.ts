@@ -1,6 +1,6 @@
 /** The checker must accept the history of a sequential store, and detect mutations of it. */
 import { expect, test } from "vitest";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import {
   checkOperations,
   checkWatch,

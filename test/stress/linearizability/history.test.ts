@@ -4,7 +4,7 @@ import { checkHistory, type Operation } from "#test/linearizability/history.ts";
 import { makeHistory, mutate } from "#test/linearizability/make-history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
 import type { Call, Outcome } from "#test/linearizability/register.ts";
-import { createSeededRandom } from "../torture/random.ts";
+import { createSeededRandom } from "#test/support/random.ts";
 
 const READ: Call = { type: "read" };
 const write = (value: string): Call => ({ type: "write", value });

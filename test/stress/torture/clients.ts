@@ -1,6 +1,7 @@
 /** The load: clients that create and register, and members that wait as etcd does. */
+
+import type { Random } from "#test/support/random.ts";
 import { type Ledger, must } from "./ledger.ts";
-import type { Random } from "./random.ts";
 import type { ServiceUnderTest } from "./service-under-test.ts";
 
 /** The most clusters that are being filled at one time. Older clusters are only verified. */

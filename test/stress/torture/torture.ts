@@ -3,9 +3,9 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { createSeededRandom } from "#test/support/random.ts";
 import { actOnce, Nodes, Waiter } from "./clients.ts";
 import { Ledger, must } from "./ledger.ts";
-import { createSeededRandom } from "./random.ts";
 import { ServiceDiedError, type ServiceUnderTest, type StartService } from "./service-under-test.ts";
 
 export interface TortureOptions {

@@ -1,7 +1,8 @@
 /** Injects a seeded sequence of faults into a cluster. */
-import type { Random } from "#test/stress/torture/random.ts";
+
 import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
-import { pause } from "./pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import type { Random } from "#test/support/random.ts";
 
 /** The duration of a fault and of the pause after it, in milliseconds. */
 const FAULT_MS = [200, 2500] as const;

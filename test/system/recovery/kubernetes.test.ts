@@ -4,9 +4,9 @@ import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { Fleet, fleetsNeed } from "../replacement/fleet.ts";
 
 test("kube-apiserver and the controllers that watch it keep working across a recovery and a restore", async (context) => {
   const [lab, [[etcd, programs]]] = openLab(

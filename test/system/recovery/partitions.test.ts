@@ -13,10 +13,10 @@ import { waitForReport, writeStandIn } from "#test/interop/agent/under-join.ts";
 import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT, READY } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
-import { Fleet, fleetsNeed } from "../replacement/fleet.ts";
 
 test("recover stops while a majority runs without its agents, even if the operator declares it gone", async (context) => {
   const [lab, [[etcd, setpriv]]] = openLab(

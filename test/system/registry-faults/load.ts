@@ -2,7 +2,7 @@
 import type { Random } from "#test/sim/random.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { pause } from "../node-faults/pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 import type { TokenHistory } from "./history.ts";
 import { createRealMembers, createSimulatedMembers, type Members } from "./members.ts";
 import { BALANCER_ADDRESSES, DOMAIN } from "./site.ts";

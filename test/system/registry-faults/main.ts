@@ -5,7 +5,7 @@ import { Random } from "#test/sim/random.ts";
 import { etcd34, etcd35, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
-import { pause } from "../node-faults/pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 import { checkHistory } from "./check.ts";
 import { drawFullRound, drawShortRound } from "./faults.ts";
 import type { History, Outage } from "./history.ts";

@@ -1,5 +1,5 @@
 /** Measures when the store had no quorum, by writing to its members directly. */
-import { pause } from "../node-faults/pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 import type { Outage } from "./history.ts";
 
 /** An ordinary election takes up to 2 s, and members must survive it. */

@@ -4,10 +4,10 @@
  */
 import { Client, credentials, type ServiceError, status } from "@grpc/grpc-js";
 import { computeEtcdMemberId } from "#test/discovery/http/etcd-client.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { FRONT_ENDS } from "../deploy/balancers.ts";
-import { pause } from "../node-faults/pause.ts";
 import { type Entry, type MemberHistory, type Outcome, parsePeerUrl, parseToken } from "./history.ts";
 
 const REQUEST_TIMEOUT_MS = 5000;

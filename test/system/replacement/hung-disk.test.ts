@@ -2,9 +2,9 @@
 import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
-import { Fleet, fleetsNeed } from "./fleet.ts";
 
 const STATUS_ADDRESS = "127.0.0.1:2382";
 

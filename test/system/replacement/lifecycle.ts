@@ -3,12 +3,12 @@ import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/s
 import { must } from "#lib/assert.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import { startS3 } from "#test/support/lab/s3.ts";
-import { Fleet } from "./fleet.ts";
-import type { Host } from "./host.ts";
-import { WriteRecorder } from "./write-recorder.ts";
 
 export interface LifecycleOptions {
   /** The programs of the machines, in the order of their boots. The last entry is repeated. */

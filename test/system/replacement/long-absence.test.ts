@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { Fleet, fleetsNeed } from "./fleet.ts";
 
 test.for([
   ["etcd", etcd35],

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { awaitHealthy } from "#test/interop/agent/operator.ts";
 import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { Fleet, fleetsNeed } from "./fleet.ts";
 
 test("a dead member is replaced although the members serve HTTP and metrics only on loopback, as k3s sets them", async (context) => {
   const [lab, [etcd]] = openLab(context, requireBoth(etcd35, fleetsNeed));

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { Fleet } from "./fleet.ts";
-import type { Host } from "./host.ts";
-import { WriteRecorder } from "./write-recorder.ts";
 
 const WARM_UP_MS = 20_000;
 /** A multiple of the agent's slowest regular task. */

@@ -8,12 +8,12 @@ import { writeStandIn } from "#test/interop/agent/under-join.ts";
 import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed, PASSWORD } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { withoutSecret } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { containing, runDoctor } from "../doctor/examine.ts";
-import { Fleet, fleetsNeed, PASSWORD } from "./fleet.ts";
-import type { Host } from "./host.ts";
 
 const NEEDED = requireBoth(etcd35, fleetsNeed);
 const HASTY = "1s";

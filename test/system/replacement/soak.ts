@@ -13,9 +13,9 @@ import {
   type Found,
   quorateNode,
 } from "#test/support/lab/binaries.ts";
+import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
-import { fleetsNeed } from "./fleet.ts";
 import { describeLifecycle, type LifecycleOptions, runLifecycle } from "./lifecycle.ts";
 import { measureAgent } from "./measure-agent.ts";
 import { UpkeepSoak } from "./upkeep/upkeep-soak.ts";

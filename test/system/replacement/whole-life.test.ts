@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
-import { fleetsNeed } from "./fleet.ts";
 import { describeLifecycle, runLifecycle } from "./lifecycle.ts";
 
 test("a mixed cluster keeps its URL, its DNS name and every write that no recovery gave up, while its founders are replaced and it grows, shrinks and is recovered three times", async (context) => {

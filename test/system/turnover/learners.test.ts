@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
-import type { Host } from "#test/system/replacement/host.ts";
 
 const LONG = { timeout: 400_000 };
 const KINDS = [

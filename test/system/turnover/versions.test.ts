@@ -12,8 +12,8 @@ import {
   quorateNode,
   requireBoth,
 } from "#test/support/lab/binaries.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { Fleet, fleetsNeed } from "#test/system/replacement/fleet.ts";
 
 test.for([
   ["3.4", etcd34, /etcd 3\.4\.\d+ is too old for the cluster, which runs version 3\.5/],

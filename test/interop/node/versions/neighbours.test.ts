@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { runV3Faults } from "#test/system/v3-faults/run.ts";
+import { runV3Faults } from "#test/system/node-faults/v3/run.ts";
 import { LONG, openReleases, withClusterVersion } from "./releases.ts";
 import { call, V3Cluster, waitForAgreement, waitForBody } from "./v3-cluster.ts";
 

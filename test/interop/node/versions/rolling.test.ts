@@ -1,7 +1,7 @@
 /** The upgrade and downgrade procedures in docs/cluster/upgrade.md. */
 import { expect, test } from "vitest";
 import { etcdctl } from "#test/support/lab/etcd.ts";
-import { runV3Faults } from "#test/system/v3-faults/run.ts";
+import { runV3Faults } from "#test/system/node-faults/v3/run.ts";
 import { LONG, openReleases, withClusterVersion } from "./releases.ts";
 import { V3Cluster, waitForAgreement, waitForBody } from "./v3-cluster.ts";
 

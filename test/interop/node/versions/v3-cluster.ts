@@ -8,8 +8,8 @@ import { type Member, NOT_IN_SYNC_YET, READY, startMember, waitUntilReady } from
 import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/v3-faults/flags.ts";
-import { APPLIED_SNAPSHOT } from "#test/system/v3-faults/mixed-scenario.ts";
+import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/system/node-faults/v3/flags.ts";
+import { APPLIED_SNAPSHOT } from "#test/system/node-faults/v3/mixed-scenario.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 const WRITERS = 25;

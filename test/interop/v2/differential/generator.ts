@@ -1,5 +1,5 @@
 /** Generates valid and invalid v2 requests from a seed and the reference server's responses. */
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import type { RawResponse } from "./raw-http.ts";
 import type { RawRequest } from "./raw-request.ts";
 

@@ -1,6 +1,6 @@
 /** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { newPermission, newUserAddOptions } from "#wire/proto/gen/auth.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { FilterType, type RangeRequest, type WatchCreateRequest } from "#wire/proto/gen/rpc.ts";

@@ -1,5 +1,5 @@
 /** Compares the keys of a member or a backup with the writes that were acknowledged. */
-import type { Write } from "../write-recorder.ts";
+import type { Write } from "#test/support/lab/fleet/write-recorder.ts";
 
 /** The arguments of etcdctl that print all keys. */
 export const DUMP = ["get", "--prefix", "", "--write-out=json"];

@@ -1,11 +1,11 @@
 /** A SeaweedFS bucket that the machines reach through a proxy, which fails on demand. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Variables } from "#test/support/lab/fleet/host.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { startS3 } from "#test/support/lab/s3.ts";
-import type { Variables } from "../host.ts";
 
 export const BUCKET_FAULTS = ["down", "500", "hangs"] as const;
 export type BucketFault = (typeof BUCKET_FAULTS)[number];

@@ -1,11 +1,11 @@
 /** An auto-scaling group of three machines. It knows only the termination hook's exit code and the readiness check. */
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import type { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
 import type { Finished, Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import { pause } from "#test/system/node-faults/pause.ts";
-import type { Fleet } from "../fleet.ts";
-import type { Host } from "../host.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 
 export const STATUS_PORT = 2385;
 /** The longest wait for anything that the cluster must do by itself. Compaction alone can take two minutes. */

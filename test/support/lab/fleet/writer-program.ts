@@ -11,7 +11,7 @@ import { readFileSync } from "node:fs";
 import http, { type IncomingMessage } from "node:http";
 import https from "node:https";
 import { json } from "node:stream/consumers";
-import { pause } from "../node-faults/pause.ts";
+import { pause } from "../rig/time.ts";
 
 const LOOKUP_MS = 1000;
 /** etcd would wait 7 s for a write that it has forwarded to a dead leader. */

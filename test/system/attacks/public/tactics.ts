@@ -14,10 +14,10 @@ import {
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { buildSrvQuery, formatLargeMember } from "../attacks/attacks.ts";
-import { buildHttpRequest, EVENTS, PAGE } from "../attacks/floods/flood.ts";
-import { createResponseReader } from "../attacks/floods/response-reader.ts";
-import { encodeGrpcCalls } from "../attacks/traffic.ts";
+import { buildSrvQuery, formatLargeMember } from "../attacks.ts";
+import { buildHttpRequest, EVENTS, PAGE } from "../floods/flood.ts";
+import { createResponseReader } from "../floods/response-reader.ts";
+import { encodeGrpcCalls } from "../traffic.ts";
 import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
 import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
 

@@ -1,9 +1,9 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
 import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { startDirect } from "./direct.ts";
-import { startOverHttp } from "./over-http.ts";
-import { torture } from "./torture.ts";
+import { startDirect } from "#test/stress/torture/direct.ts";
+import { startOverHttp } from "#test/stress/torture/over-http.ts";
+import { torture } from "#test/stress/torture/torture.ts";
 
 const flags = {
   Torture: {

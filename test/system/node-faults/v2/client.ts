@@ -2,8 +2,8 @@
 import { Agent, request } from "node:http";
 import type { Recorder } from "#test/linearizability/recorder.ts";
 import type { Call, Outcome } from "#test/linearizability/register.ts";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
-import { pause } from "./pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 
 /**
  * A member takes at most 7 s to respond. Only a few requests wait that long, because otherwise the clients would be

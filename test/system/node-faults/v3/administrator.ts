@@ -3,7 +3,8 @@
 import { buildCall, type RpcCall } from "#test/interop/v3/differential/rpcs.ts";
 import { administer, type Grant, ROOT, type Step, type StepResult } from "#test/linearizability/v3/grants.ts";
 import { encodeText } from "#test/linearizability/v3/requests.ts";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import {
   encodeAuthEnableRequest,
   encodeAuthRoleAddRequest,
@@ -15,7 +16,6 @@ import {
   encodeRangeRequest,
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
-import { pause } from "../node-faults/pause.ts";
 import { sendAs } from "./calls.ts";
 import type { History } from "./client.ts";
 import type { MemberPicker } from "./members.ts";

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { runFaults } from "./run.ts";
+import { runFaults } from "./v2/run.ts";
 
 /** A low count makes members take and send snapshots during the test. */
 const FLAGS = ["--snapshot-count", "300"];

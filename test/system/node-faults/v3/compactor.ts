@@ -2,9 +2,9 @@
 
 import { buildCall } from "#test/interop/v3/differential/rpcs.ts";
 import { ROOT } from "#test/linearizability/v3/grants.ts";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
-import { pause } from "../node-faults/pause.ts";
 import { sendAs } from "./calls.ts";
 import type { MemberPicker } from "./members.ts";
 import type { Watcher } from "./watcher.ts";

@@ -8,9 +8,9 @@ import { must } from "#lib/assert.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type EtcdBinaries, etcd35, etcd36, requireBoth } from "#test/support/lab/binaries.ts";
+import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import type { NetworkUse } from "#wire/discovery/admin-api.ts";
-import { fleetsNeed } from "../replacement/fleet.ts";
 import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
@@ -113,7 +113,7 @@ class PublicSoak {
     this.#print("The quiet phase has begun.");
     const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
 
-    const program = [join(import.meta.dirname, "attacker-program.ts")];
+    const program = [join(import.meta.dirname, "send-tactics.ts")];
     const attacker = this.#lab.start("attacker", process.execPath, program, {
       place: this.#site.attackerMachine,
     });

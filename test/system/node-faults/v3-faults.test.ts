@@ -4,14 +4,14 @@
  * soak -- --api v3` runs this for longer, and `v3-mixed.test.ts` covers replacing members.
  */
 import { expect, test } from "vitest";
-import { createSeededRandom } from "#test/stress/torture/random.ts";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
-import { Faults } from "../node-faults/faults.ts";
-import { createSeededFlags } from "./flags.ts";
-import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./run.ts";
+import { createSeededRandom } from "#test/support/random.ts";
+import { Faults } from "./faults.ts";
+import { createSeededFlags } from "./v3/flags.ts";
+import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./v3/run.ts";
 
 const SECONDS = 12;
 

@@ -3,7 +3,7 @@ import { Agent, request } from "node:https";
 import { connect, isIPv6, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
-import { FORM } from "../attacks/traffic.ts";
+import { FORM } from "../traffic.ts";
 import { HOST, SERVICE_IPV6 } from "./addresses.ts";
 
 /** The cheapest key exchange, so that the attacker leaves the CPU to the service. */

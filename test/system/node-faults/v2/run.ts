@@ -2,11 +2,11 @@
 
 import { checkHistory } from "#test/linearizability/history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
-import { createSeededRandom } from "#test/stress/torture/random.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
-import { type FaultKind, Faults } from "./faults.ts";
-import { Client } from "./load.ts";
+import { createSeededRandom } from "#test/support/random.ts";
+import { type FaultKind, Faults } from "../faults.ts";
+import { Client } from "./client.ts";
 
 export interface FaultRun {
   readonly seed: number;

@@ -2,8 +2,8 @@
 
 import { isQuorate } from "#test/interop/v3/differential/batch-flags.ts";
 import { Server } from "#test/interop/v3/differential/server.ts";
-import type { Random } from "#test/stress/torture/random.ts";
 import type { ClusterMember } from "#test/support/lab/cluster.ts";
+import type { Random } from "#test/support/random.ts";
 
 export interface MemberPicker {
   pick(random: Random): Server;

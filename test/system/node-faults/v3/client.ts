@@ -4,8 +4,8 @@ import { drawCall, isRead } from "#test/linearizability/v3/calls.ts";
 import type { Operation } from "#test/linearizability/v3/check.ts";
 import { type Denial, GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
 import type { Call } from "#test/linearizability/v3/keyspace.ts";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
-import { pause } from "../node-faults/pause.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { sendAs, toOutcome, toRequest } from "./calls.ts";
 import type { MemberPicker } from "./members.ts";
 

@@ -8,9 +8,9 @@ import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { getLoadFlags } from "./flags.ts";
-import { replace, runMixedScenario } from "./mixed-scenario.ts";
-import { runV3Faults } from "./run.ts";
+import { getLoadFlags } from "./v3/flags.ts";
+import { replace, runMixedScenario } from "./v3/mixed-scenario.ts";
+import { runV3Faults } from "./v3/run.ts";
 
 /** The scenario is long. */
 const TIMEOUT_MS = 360_000;

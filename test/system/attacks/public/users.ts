@@ -6,10 +6,10 @@ import { must } from "#lib/assert.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Host } from "#test/support/lab/fleet/host.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { Machine } from "#test/support/lab/machine.ts";
 import type { Status } from "#test/support/lab/quorate.ts";
-import { Host } from "../replacement/host.ts";
 import { HOST } from "./addresses.ts";
 
 const SERVICE_URL = `https://${HOST}`;

@@ -7,11 +7,11 @@ import { getRangeEnd } from "#test/linearizability/v3/calls.ts";
 import type { Watched } from "#test/linearizability/v3/check.ts";
 import { WRITER } from "#test/linearizability/v3/grants.ts";
 import { decodeText, encodeText } from "#test/linearizability/v3/requests.ts";
-import { createSeededRandom, type Random } from "#test/stress/torture/random.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { EventType } from "#wire/proto/gen/kv.ts";
 import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
-import { pause } from "../node-faults/pause.ts";
 import type { MemberPicker } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */
