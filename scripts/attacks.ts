@@ -1,14 +1,15 @@
 /** `npm run attacks`: runs the attacks of test/system/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
-import { boolean, describeFlags, integer, text } from "#lib/flags/flags.ts";
-import { parseFlags } from "#lib/flags/parse.ts";
+import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { sumTally, type Tally } from "#test/support/lab/rig/measure.ts";
+import { runInLab } from "#test/support/lab/rig/run.ts";
 import type { Attack, Limits } from "#test/system/attacks/attack.ts";
-import { ATTACK_NAMES, AttackRunner, type Measurement } from "#test/system/attacks/attack-runner.ts";
-import { ATTACKS } from "#test/system/attacks/attacks.ts";
-import type { Tally } from "#test/system/attacks/floods/send-flood.ts";
-import { runMain } from "./run-main.ts";
+import { ATTACKS } from "#test/system/attacks/catalog.ts";
+import { ATTACK_NAMES, type Row, Rows } from "#test/system/attacks/rows.ts";
+import { listDelays } from "#test/system/attacks/runner.ts";
+import { runScript } from "./run-main.ts";
 
-const LIMITS: Limits = { medianRatio: 3, extraWorstMs: 250, megabytes: 500 };
+const LIMITS: Limits = { medianRatio: 3, extraMedianMs: 0, extraWorstMs: 250, megabytes: 500 };
 /**
  * How long each run lasts. An attack gets longer, because one of its bursts can take more than a second. A flood is a
  * steady load, and there are hundreds of them.
@@ -45,52 +46,41 @@ const COLUMNS = [
   "result",
 ];
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const printRow = (cells: readonly string[]): void => print(`| ${cells.join(" | ")} |`);
+const printRow = (cells: readonly string[]): void => console.log(`| ${cells.join(" | ")} |`);
 const formatPercent = (share: number): string => `${Math.round(share * 100)} %`;
-const countRequests = ({ accepted, shed, others }: Tally): number =>
-  Object.values(others).reduce((sum, count) => sum + count, accepted + shed);
 
-async function main(argv: readonly string[]): Promise<number> {
-  const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_ATTACKS_");
-  if (help) {
-    print(`npm run attacks -- [FLAGS] [PATTERN…]\n\n${describeFlags(FLAGS, "QUORATE_ATTACKS_")}`);
-    print(
-      'A pattern is a regular expression that selects attacks by name, such as "^node grpc KV" or metrics.',
-    );
-    return 0;
-  }
-  const selected = new Set(rest.length === 0 ? ATTACK_NAMES : rest.flatMap(findAttackNames));
+const SCRIPT = {
+  name: "attacks",
+  flags: FLAGS,
+  args: "[PATTERN…]",
+  note: 'A pattern is a regular expression that selects attacks by name, such as "^node grpc KV" or metrics.',
+};
+
+await runScript(SCRIPT, async ({ seconds, nodes, checkout, list }, patterns) => {
+  const selected = new Set(patterns.length === 0 ? ATTACK_NAMES : patterns.flatMap(findAttackNames));
   const names = ATTACK_NAMES.filter((name) => selected.has(name));
-  if (values.list) {
-    print(names.join("\n"));
+  if (list) {
+    console.log(names.join("\n"));
     return 0;
   }
 
   printRow(COLUMNS);
   printRow(COLUMNS.map(() => "---"));
-  const runner = new AttackRunner({ nodes: values.nodes, checkout: values.checkout || undefined });
-  for (const signal of ["SIGINT", "SIGTERM"])
-    process.once(signal, () => void runner.close().then(() => process.exit(130)));
-  let failed = 0;
-  try {
+  let passed = 0;
+  await runInLab({}, async (lab) => {
+    const rows = new Rows(lab, { nodes, checkout: checkout || undefined });
     for (const name of names) {
       const attack = ATTACKS[name];
-      const run = await runner.measure(
-        name,
-        values.seconds || SECONDS[attack === undefined ? "flood" : "attack"],
-      );
-      const faults = listFaults(run, { ...LIMITS, ...attack?.ownLimits });
-      if (faults.length > 0) failed++;
+      const row = await rows.measure(name, seconds || SECONDS[attack === undefined ? "flood" : "attack"]);
+      const faults = listFaults(row, { ...LIMITS, ...attack?.ownLimits });
+      if (faults.length === 0) passed++;
       const result = faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`;
-      printRow([name, ...formatCells(run), result + describeOwnLimits(attack?.ownLimits)]);
+      printRow([name, ...formatCells(row), result + describeOwnLimits(attack?.ownLimits)]);
     }
-  } finally {
-    await runner.close();
-  }
-  print(`\n${names.length - failed} of ${names.length} rows are ok.`);
-  return failed === 0 ? 0 : 1;
-}
+  });
+  console.log(`\n${passed} of ${names.length} rows are ok.`);
+  return passed === names.length ? 0 : 1;
+});
 
 function findAttackNames(pattern: string): string[] {
   if (ATTACK_NAMES.includes(pattern)) return [pattern];
@@ -99,22 +89,25 @@ function findAttackNames(pattern: string): string[] {
   return names;
 }
 
-function formatCells({ quiet, attacked, peakMegabytes, tally, cpuShare }: Measurement): string[] {
+function formatCells({ quiet, attacked, peakBytes, tally, cpuShare }: Row): string[] {
   return [
     `${quiet.medianMs.toFixed(2)} / ${attacked.medianMs.toFixed(2)}`,
     (attacked.medianMs / quiet.medianMs).toFixed(2),
     `${quiet.worstMs.toFixed(0)} / ${attacked.worstMs.toFixed(0)}`,
-    peakMegabytes.toFixed(0),
+    (peakBytes / 1e6).toFixed(0),
     tally === undefined ? "" : describeTally(tally),
     formatPercent(cpuShare),
   ];
 }
 
 function describeTally(tally: Tally): string {
-  const total = countRequests(tally);
-  const shares = Object.entries({ accepted: tally.accepted, shed: tally.shed, ...tally.others })
+  const total = sumTally(tally);
+  const shares = [...tally]
     .filter(([, count]) => count > 0)
-    .map(([kind, count]) => `${formatPercent(count / total)} ${/^\d/.test(kind) ? `status ${kind}` : kind}`);
+    .map(
+      ([kind, count]) =>
+        `${formatPercent(count / total)} ${typeof kind === "number" ? `status ${kind}` : kind}`,
+    );
   return total === 0 ? "none in time" : [total, ...shares].join(", ");
 }
 
@@ -126,21 +119,21 @@ function describeOwnLimits(ownLimits: Attack["ownLimits"]): string {
 }
 
 function listFaults(
-  { quiet, attacked, hadElection, peakMegabytes, tally }: Measurement,
+  { quiet, attacked, hadElection, hasEnded, peakBytes, tally }: Row,
   limits: Limits,
 ): string[] {
   const faults = {
-    median: attacked.medianMs > limits.medianRatio * quiet.medianMs,
-    worst: attacked.worstMs > quiet.worstMs + limits.extraWorstMs,
     [`${attacked.failures.length} failures (${attacked.failures[0]?.trim().slice(0, 80)})`]:
       attacked.failures.length > 0,
     election: hadElection,
-    memory: peakMegabytes >= limits.megabytes,
-    "a process ended": Number.isNaN(peakMegabytes),
-    "the flood missed its handler":
-      tally !== undefined && tally.accepted + tally.shed < (1 - UNEXPECTED_SHARE_MAX) * countRequests(tally),
+    memory: peakBytes / 1e6 >= limits.megabytes,
+    "a process ended": hasEnded,
+    "the flood missed its handler": tally !== undefined && hasMissedHandler(tally),
   };
-  return Object.keys(faults).filter((fault) => faults[fault]);
+  return [...listDelays(quiet, attacked, limits), ...Object.keys(faults).filter((fault) => faults[fault])];
 }
 
-await runMain("attacks", main);
+function hasMissedHandler(tally: Tally): boolean {
+  const expected = (tally.get("accepted") ?? 0) + (tally.get("shed") ?? 0);
+  return expected < (1 - UNEXPECTED_SHARE_MAX) * sumTally(tally);
+}

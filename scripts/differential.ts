@@ -5,8 +5,7 @@
  */
 
 import { UsageError } from "#lib/errors.ts";
-import { describeFlags, integer, text } from "#lib/flags/flags.ts";
-import { parseFlags } from "#lib/flags/parse.ts";
+import { integer, text } from "#lib/flags/flags.ts";
 import { ETCD_35, QUORATE } from "#test/interop/v2/differential/known.ts";
 import { DifferenceError, type KnownDifference } from "#test/interop/v2/differential/lockstep.ts";
 import { type RunOptions, runDifferential } from "#test/interop/v2/differential/run.ts";
@@ -19,7 +18,7 @@ import {
 import { openPair } from "#test/interop/v3/differential/servers.ts";
 import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
-import { runMain } from "./run-main.ts";
+import { runScript, type ScriptValues } from "./run-main.ts";
 
 const SUBJECTS: Readonly<
   Record<string, readonly [binaries: Found<EtcdBinaries>, known: readonly KnownDifference[]]>
@@ -39,15 +38,7 @@ const FLAGS = {
   },
 } as const;
 
-async function main(argv: readonly string[]): Promise<number> {
-  const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_DIFFERENTIAL_");
-  if (help) {
-    process.stdout.write(
-      `npm run differential -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_DIFFERENTIAL_")}\n`,
-    );
-    return 0;
-  }
-  if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
+async function main(values: ScriptValues<typeof FLAGS>): Promise<number> {
   const { api, against, seed, seeds, requests } = values;
   const subject = SUBJECTS[against];
   if (subject === undefined)
@@ -108,4 +99,4 @@ async function runV3(
   }
 }
 
-await runMain("differential", main);
+await runScript({ name: "differential", flags: FLAGS }, main);

@@ -3,12 +3,10 @@
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
-import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
-import { checkNoArguments, parseFlags } from "#lib/flags/parse.ts";
+import { choice, integer } from "#lib/flags/flags.ts";
 import { FUZZERS } from "#test/stress/fuzz/fuzzers.ts";
-import { runMain } from "./run-main.ts";
+import { runScript, type ScriptValues } from "./run-main.ts";
 
-const PREFIX = "QUORATE_FUZZ_";
 const FLAGS = {
   Fuzzing: {
     minutes: integer("How long to run; 0 runs one round of each fuzzer", 0, 0, 100_000),
@@ -19,13 +17,7 @@ const FLAGS = {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-async function main(argv: readonly string[]): Promise<number> {
-  const { values, rest, help } = parseFlags(FLAGS, argv, process.env, PREFIX);
-  if (help) {
-    print(`npm run fuzz -- [FLAGS]\n\n${describeFlags(FLAGS, PREFIX)}`);
-    return 0;
-  }
-  checkNoArguments(rest);
+async function main(values: ScriptValues<typeof FLAGS>): Promise<number> {
   const chosen = Object.entries(FUZZERS).filter(([name]) => [name, "all"].includes(values.only));
   const firstSeed = values.seed === -1 ? randomInt(2 ** 30) : values.seed;
   const endAt = performance.now() + values.minutes * 60_000;
@@ -48,4 +40,4 @@ async function main(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-await runMain("fuzz", main);
+await runScript({ name: "fuzz", flags: FLAGS }, main);

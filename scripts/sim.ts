@@ -6,8 +6,7 @@
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
-import { boolean, describeFlags, integer, list } from "#lib/flags/flags.ts";
-import { parseFlags } from "#lib/flags/parse.ts";
+import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
 import { runAgentSeed } from "#test/sim/agent/run.ts";
 import { STATES } from "#test/sim/coverage.ts";
@@ -17,7 +16,7 @@ import { runRegistrySeed } from "#test/sim/registry/run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
 import { Report } from "#test/sim/report.ts";
 import { runSeed, type SimResult } from "#test/sim/run.ts";
-import { runMain } from "./run-main.ts";
+import { runScript, type ScriptValues } from "./run-main.ts";
 
 const KINDS = ["core", "nodes", "registry", "agent"] as const;
 type Kind = (typeof KINDS)[number];
@@ -88,13 +87,7 @@ function printFailure(kind: Kind, { seed, steps, failure, lines }: SimResult<str
   );
 }
 
-async function main(argv: readonly string[]): Promise<number> {
-  const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_SIM_");
-  if (help) {
-    print(`npm run sim -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_SIM_")}`);
-    return 0;
-  }
-  if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);
+async function main(values: ScriptValues<typeof FLAGS>): Promise<number> {
   const { seed, of: kinds } = values;
   if (seed >= 0) {
     const [kind, other] = kinds;
@@ -152,4 +145,4 @@ async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: S
   return report.failed > 0;
 }
 
-await runMain("sim", main);
+await runScript({ name: "sim", flags: FLAGS }, main);

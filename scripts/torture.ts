@@ -1,11 +1,13 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
-import { choice, describeFlags, integer } from "#lib/flags/flags.ts";
-import { parseFlags } from "#lib/flags/parse.ts";
-import { startDirect } from "#test/stress/torture/direct.ts";
-import { startOverHttp } from "#test/stress/torture/over-http.ts";
+import { randomInt } from "node:crypto";
+import { choice, integer } from "#lib/flags/flags.ts";
+import type { Ledger } from "#test/stress/torture/ledger.ts";
 import { torture } from "#test/stress/torture/torture.ts";
+import { startDirect, startOverHttp } from "#test/stress/torture/transports.ts";
+import { runInLab } from "#test/support/lab/rig/run.ts";
+import { runScript } from "./run-main.ts";
 
-const flags = {
+const FLAGS = {
   Torture: {
     rounds: integer("times to kill the service", 300, 1, 1_000_000),
     seed: integer("where all choices come from; 0: a new one", 0, 0, 2 ** 32 - 1),
@@ -13,24 +15,20 @@ const flags = {
   },
 };
 
-const { values, help } = parseFlags(flags, process.argv.slice(2), {});
-if (help) {
-  process.stdout.write(`npm run torture -- [FLAGS]\n\n${describeFlags(flags, "QUORATE_")}\n`);
-  process.exit(0);
+function onRound(round: number, { tokens, registrations }: Ledger): void {
+  if (round % 50 === 49) console.log(`${round + 1} kills: ${tokens.length} tokens, ${registrations} members`);
 }
-const seed = values.seed === 0 ? Math.floor(Math.random() * 2 ** 32) : values.seed;
-process.stdout.write(`seed ${seed}\n`);
-const summary = await torture({
-  start: values.over === "http" ? startOverHttp : startDirect,
-  seed,
-  rounds: values.rounds,
-  onRound: (round, ledger) => {
-    if (round % 50 === 49)
-      process.stdout.write(
-        `${round + 1} kills: ${ledger.tokens.length} tokens, ${ledger.registrations} members\n`,
-      );
-  },
+
+await runScript({ name: "torture", flags: FLAGS }, async ({ rounds, over, seed: given }) => {
+  const seed = given || randomInt(1, 2 ** 32);
+  const start = over === "http" ? startOverHttp : startDirect;
+  console.log(`seed ${seed}`);
+  const again = `npm run torture -- --rounds ${rounds} --seed ${seed} --over ${over}`;
+  const hasPassed = await runInLab({ again }, async (lab) => {
+    const { kills, tokens, registrations, waiters } = await torture(lab, { start, seed, rounds, onRound });
+    console.log(
+      `${kills} kills: all ${tokens} tokens and ${registrations} members are there, ${waiters} waiters counted right`,
+    );
+  });
+  return hasPassed ? 0 : 1;
 });
-process.stdout.write(
-  `${summary.kills} kills: all ${summary.tokens} tokens and ${summary.registrations} members are there, ${summary.waiters} waiters counted right\n`,
-);

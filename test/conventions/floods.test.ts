@@ -10,8 +10,8 @@ import { Ui, type UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Access } from "#node/api/ui/v2-keys.ts";
 import { openHarness } from "../discovery/http/harness.ts";
 import { serveApi } from "../node/api/v2/support/serve.ts";
+import { FLOODS } from "../system/attacks/catalog.ts";
 import type { Flood } from "../system/attacks/floods/flood.ts";
-import { FLOODS } from "../system/attacks/floods/floods.ts";
 import { read, tracked } from "./support/files.ts";
 
 const listFloodedRoutes = (target: Flood["target"], isPeer = false): string[] =>

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { connectWebSocket } from "#test/support/web-socket.ts";
-import { encodeGrpcCalls } from "#test/system/attacks/traffic.ts";
+import { encodeGrpcCalls } from "#test/system/attacks/requests.ts";
 import { data, message } from "#test/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { serve } from "#test/wire/grpc/support/serving.ts";

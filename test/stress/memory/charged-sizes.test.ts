@@ -4,13 +4,16 @@
  */
 
 import { once } from "node:events";
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { makeAuthority } from "#test/support/certificates.ts";
+import { nothing } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { computeMedian } from "#test/support/lab/rig/measure.ts";
 import { message } from "#test/wire/grpc/support/frames.ts";
 import { Watch } from "#wire/proto/gen/rpc.ts";
 import { HoldingClient, waitForText } from "./client.ts";
 import { createToken, createWatch, encodeWatch, fillHeaderTables } from "./kinds.ts";
-import { startService, stopServers } from "./servers.ts";
+import { startService } from "./servers.ts";
 
 /** Native memory grows in large steps, so a batch must take megabytes. The first batch only warms the service up. */
 const BATCHES = 4;
@@ -102,13 +105,12 @@ async function readChargedBytes(client: HoldingClient): Promise<number> {
   return Number(/^quorate_memory_bytes\{of="used"\} (\d+)/m.exec(metrics)?.[1]);
 }
 
-afterEach(stopServers);
-
 test.for(KINDS)(
   "$name is charged about what it takes",
-  async ({ name, isSecure, hasSocket, hold }, { skip }) => {
-    skip(process.platform !== "linux", "native memory is only measured on Linux");
-    const server = await startService(isSecure === true ? makeAuthority().issue("service") : undefined);
+  async ({ name, isSecure, hasSocket, hold }, context) => {
+    context.skip(process.platform !== "linux", "native memory is only measured on Linux");
+    const [lab] = openLab(context, nothing);
+    const server = await startService(lab, isSecure === true ? makeAuthority().issue("service") : undefined);
     const client = new HoldingClient(server);
     const tokens: string[] = [];
     while (tokens.length < TOKENS) tokens.push(await createToken(client));
@@ -132,5 +134,5 @@ test.for(KINDS)(
 /** Returns the growth for each thing in the median batch. */
 function getMedianGrowth(totals: readonly number[]): number {
   const growths = totals.slice(1).map((total, at) => total - (totals[at] ?? 0));
-  return Math.round((growths.toSorted((a, b) => a - b)[growths.length >> 1] ?? 0) / BATCH_SIZE);
+  return Math.round(computeMedian(growths) / BATCH_SIZE);
 }

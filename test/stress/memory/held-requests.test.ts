@@ -2,10 +2,13 @@
  * Whatever outlives its request keeps only the few values that it needs. To see the measurements, run this file with
  * `--silent=false`.
  */
+
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { Lab } from "#test/support/lab/lab.ts";
+import { computeMedian } from "#test/support/lab/rig/measure.ts";
 import { HoldingClient } from "./client.ts";
 import { PROGRAMS } from "./kinds.ts";
-import { type Server, stopServers } from "./servers.ts";
+import type { Server } from "./servers.ts";
 
 /** The first requests load code and fill caches, so they are not measured. */
 const WARM_UP_REQUESTS = 5;
@@ -16,11 +19,13 @@ const BATCH_REQUESTS = 10;
 const START_TIMEOUT_MS = 180_000;
 
 describe.for(PROGRAMS)("the $program", ({ program, start, kinds }) => {
+  let lab: Lab;
   let server: Server;
   beforeAll(async () => {
-    server = await start();
+    lab = new Lab();
+    server = await start(lab);
   }, START_TIMEOUT_MS);
-  afterAll(stopServers);
+  afterAll(() => lab.close());
 
   test.for(kinds)("keeps no more of a request than its $name needs", async (kind) => {
     const client = new HoldingClient(server);
@@ -40,8 +45,7 @@ describe.for(PROGRAMS)("the $program", ({ program, start, kinds }) => {
         growths.push(bytes - lastBytes);
         lastBytes = bytes;
       }
-      const [, median = Number.NaN] = growths.toSorted((a, b) => a - b);
-      const keptBytes = Math.round(median / BATCH_REQUESTS);
+      const keptBytes = Math.round(computeMedian(growths) / BATCH_REQUESTS);
       const sentBytes = Math.round((client.sentBytes - sentBefore) / (BATCHES * BATCH_REQUESTS));
       console.log(`| ${program} | ${kind.name} | ${name} | ${sentBytes} sent | ${keptBytes} kept |`);
       expect(client.countClosed(), `${name}: closed by the server`).toBe(0);

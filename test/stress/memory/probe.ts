@@ -1,7 +1,9 @@
-/** Loaded into a server with `--import`. It answers each message from the test with the bytes that are still in use. */
+/** Loaded into a server with `--import`. It tells the test the bytes that are still in use. */
+
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { getHeapSpaceStatistics } from "node:v8";
+import { serveCalls } from "#test/support/lab/rig/helper.ts";
 
 const SETTLED_BYTES = 10_000;
 
@@ -33,9 +35,13 @@ function countNativeBytes(): number {
   return 1024 * [...arenas].reduce((sum, [, kib]) => sum + Number(kib), 0);
 }
 
-async function measure(scope: unknown): Promise<number> {
+async function measure(scope?: "with native memory"): Promise<number> {
   const bytes = await measureLiveBytes();
   return scope === "with native memory" ? bytes - process.memoryUsage().external + countNativeBytes() : bytes;
 }
 
-process.on("message", (scope) => void measure(scope).then((bytes) => process.send?.(bytes)));
+export interface Probe {
+  readonly measure: typeof measure;
+}
+
+serveCalls<Probe>({ measure });

@@ -1,16 +1,19 @@
 /** Starts quorate's programs as processes whose memory a test can measure. */
-import { fork } from "node:child_process";
-import { once } from "node:events";
+
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
 import { openOperatorTls } from "#agent/api/port-tls.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Issued } from "#test/support/certificates.ts";
-import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { READY } from "#test/support/lab/etcd.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { Helper } from "#test/support/lab/rig/helper.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { getStoreFlags } from "#test/support/test-store.ts";
+import type { Probe } from "./probe.ts";
 
 const MAIN = join(import.meta.dirname, "../../../src/main.ts");
 const PROBE = join(import.meta.dirname, "probe.ts");
@@ -24,41 +27,18 @@ export interface Server {
   readonly measureBytes: (scope?: "with native memory") => Promise<number>;
 }
 
-const stoppers: (() => Promise<void>)[] = [];
-
-export async function stopServers(): Promise<void> {
-  for (const stop of stoppers.splice(0).toReversed()) await stop();
-}
-
-function run(args: readonly string[]) {
-  const execArgv = ["--expose-gc", "--no-flush-bytecode", "--single-threaded-gc", "--import", PROBE];
-  const child = fork(MAIN, args, { execArgv, silent: true });
-  let output = "";
-  for (const stream of [child.stdout, child.stderr]) stream?.on("data", (text) => (output += String(text)));
-  const exited = once(child, "exit");
-  stoppers.push(async () => {
-    // An agent must pass the signal on to its member. The probe keeps every process alive until it is disconnected.
-    child.kill();
-    if (child.connected) child.disconnect();
-    await exited;
-  });
-  const readOutput = (): string => output;
-  return {
-    readOutput,
-    waitForOutput: (text: string) =>
-      eventually(text, () => Promise.resolve(observe(output).includes(text) || undefined)),
-    async measureBytes(scope = "with buffers"): Promise<number> {
-      child.send(scope);
-      const [bytes] = await once(child, "message");
-      return bytes as number;
-    },
-  };
+/** Starts quorate with the probe, and waits until it logs `ready`. */
+async function run(lab: Lab, args: readonly string[], ready: RegExp): Promise<Server["measureBytes"]> {
+  const nodeFlags = ["--expose-gc", "--no-flush-bytecode", "--single-threaded-gc", "--import", PROBE];
+  const helper = new Helper<Probe>(lab, `quorate ${args[0]}`, [...nodeFlags, MAIN, ...args]);
+  await helper.program.waitForOutput(ready);
+  return (scope) => helper.call("measure", scope);
 }
 
 /** The test's own address is a trusted proxy, so that X-Forwarded-For counts. */
-export async function startService(certificate?: Issued): Promise<Server> {
+export async function startService(lab: Lab, certificate?: Issued): Promise<Server> {
   const [port, otherPort] = [await getFreePort(), await getFreePort()];
-  const program = run([
+  const args = [
     "serve",
     ...getStoreFlags(createTemporaryFolder()),
     `--listen-http=${certificate === undefined ? "http" : "https"}://127.0.0.1:${port}`,
@@ -70,9 +50,9 @@ export async function startService(certificate?: Issued): Promise<Server> {
     "--rate-limit=0",
     "--client-limit=0",
     "--memory-limit=2048",
-  ]);
-  await program.waitForOutput("ready to serve discovery requests");
-  return { ...program, port, otherPort, ...(certificate && { tls: { rejectUnauthorized: false } }) };
+  ];
+  const measureBytes = await run(lab, args, /ready to serve discovery requests/);
+  return { measureBytes, port, otherPort, ...(certificate && { tls: { rejectUnauthorized: false } }) };
 }
 
 async function buildNodeFlags(port: number, scheme = "http"): Promise<string[]> {
@@ -88,36 +68,33 @@ async function buildNodeFlags(port: number, scheme = "http"): Promise<string[]> 
 }
 
 /** `otherPort` is the node's peer port. */
-export async function startNode(): Promise<Server> {
+export async function startNode(lab: Lab): Promise<Server> {
   const port = await getFreePort();
   const flags = await buildNodeFlags(port);
-  const program = run(["node", ...flags, "--enable-v2", "--bcrypt-cost=4"]);
-  await program.waitForOutput("ready to serve client requests");
-  return { ...program, port, otherPort: Number(flags.at(-1)?.split(":").at(-1)) };
+  const measureBytes = await run(lab, ["node", ...flags, "--enable-v2", "--bcrypt-cost=4"], READY);
+  return { measureBytes, port, otherPort: Number(flags.at(-1)?.split(":").at(-1)) };
 }
 
 /** Starts a proxy in front of a node. `otherPort` is the node's client port. */
-export async function startProxy(): Promise<Server> {
-  const node = await startNode();
+export async function startProxy(lab: Lab): Promise<Server> {
+  const node = await startNode(lab);
   const port = await getFreePort();
-  const program = run([
+  const args = [
     "node",
     "--proxy=on",
     `--data-dir=${createTemporaryFolder()}`,
     `--listen-client-urls=http://127.0.0.1:${port}`,
     `--initial-cluster=m=http://127.0.0.1:${node.otherPort}`,
-  ]);
-  await program.waitForOutput("ready to proxy client requests");
-  return { ...program, port, otherPort: node.port };
+  ];
+  const measureBytes = await run(lab, args, /ready to proxy client requests/);
+  return { measureBytes, port, otherPort: node.port };
 }
 
-export async function startAgent(): Promise<Server> {
-  const service = await startService();
-  const creation = run(["new", "--signed", "--size=1", `--server=http://127.0.0.1:${service.port}`]);
-  await creation.waitForOutput("quorate+http://");
-  const [joinUrl = ""] = /quorate\+http:\/\/\S+/.exec(creation.readOutput()) ?? [];
+export async function startAgent(lab: Lab): Promise<Server> {
+  const service = await Quorate.start(lab);
+  const joinUrl = await service.newSignedToken(1);
   const [port, otherPort] = [await getFreePort(), await getFreePort()];
-  const program = run([
+  const args = [
     "join",
     `--join-url=${joinUrl}`,
     `--agent-port=${port}`,
@@ -126,8 +103,8 @@ export async function startAgent(): Promise<Server> {
     "quorate",
     "node",
     ...(await buildNodeFlags(await getFreePort(), "https")),
-  ]);
-  await program.waitForOutput("ready to serve client requests");
+  ];
+  const measureBytes = await run(lab, args, READY);
   const tls = await openOperatorTls(undefined, requireJoinUrl(joinUrl).key, silentLogger);
-  return { ...program, port, otherPort, tls: tls.options() };
+  return { measureBytes, port, otherPort, tls: tls.options() };
 }

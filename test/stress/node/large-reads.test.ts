@@ -6,7 +6,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { waitTurns } from "#test/node/api/v3/support/calls.ts";
 import { RANGE } from "#test/node/api/v3/support/methods.ts";
 import { bytes, openApi } from "#test/node/api/v3/support/open.ts";
-import { encodeGrpcCalls } from "#test/system/attacks/traffic.ts";
+import { encodeGrpcCalls } from "#test/system/attacks/requests.ts";
 import {
   data,
   headers,

@@ -21,7 +21,7 @@ export class Nodes {
 
 /**
  * Performs one random operation.
- * @throws ServiceDiedError if the service dies during it.
+ * @throws ProgramEndedError if the service dies during it.
  */
 export async function actOnce(
   service: ServiceUnderTest,
@@ -71,7 +71,7 @@ export class Waiter {
 
   /**
    * Keeps waiting until the cluster is complete.
-   * @throws ServiceDiedError if the service dies. Call it again with the restarted service.
+   * @throws ProgramEndedError if the service dies. Call it again with the restarted service.
    */
   async follow(service: ServiceUnderTest): Promise<void> {
     if (this.#waitIndex === undefined) {

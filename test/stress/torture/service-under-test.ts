@@ -1,4 +1,4 @@
-/** The operations of the load, independent of transport. A call throws `ServiceDiedError` if the service dies first. */
+/** The operations of the load, independent of transport. A call throws `ProgramEndedError` if the service dies first. */
 export interface TokenListing {
   readonly size: number;
   /** The `X-Etcd-Index` of the response. */
@@ -18,17 +18,4 @@ export interface ServiceUnderTest {
     token: string,
     waitIndex: number,
   ): Promise<{ readonly id: string; readonly createdIndex: number } | undefined>;
-  /** Sends SIGKILL, and resolves when the process is gone. */
-  kill(): Promise<void>;
 }
-
-/**
- * Starts the service on a folder. `ready` rejects with `ServiceDiedError` if the service is killed before it is ready.
- */
-export type StartService = (folder: string) => {
-  readonly ready: Promise<ServiceUnderTest>;
-  kill(): Promise<void>;
-};
-
-/** The service was killed before it responded, so the request may or may not have taken effect. */
-export class ServiceDiedError extends Error {}

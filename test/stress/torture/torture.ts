@@ -1,12 +1,14 @@
 /** Kills the service under load, again and again, and checks every response against all earlier ones. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+
 import { setTimeout as delay } from "node:timers/promises";
+import type { Lab } from "#test/support/lab/lab.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { ProgramEndedError } from "#test/support/lab/rig/helper.ts";
 import { createSeededRandom } from "#test/support/random.ts";
 import { actOnce, Nodes, Waiter } from "./clients.ts";
 import { Ledger, must } from "./ledger.ts";
-import { ServiceDiedError, type ServiceUnderTest, type StartService } from "./service-under-test.ts";
+import type { ServiceUnderTest } from "./service-under-test.ts";
+import type { StartService } from "./transports.ts";
 
 export interface TortureOptions {
   readonly start: StartService;
@@ -40,25 +42,24 @@ const KILL_AT_START = 8;
  * Runs all rounds.
  * @throws Error with the seed, the round and the violation.
  */
-export async function torture({ start, seed, rounds, onRound }: TortureOptions): Promise<TortureSummary> {
+export async function torture(
+  lab: Lab,
+  { start, seed, rounds, onRound }: TortureOptions,
+): Promise<TortureSummary> {
   const random = createSeededRandom(seed);
   const ledger = new Ledger();
   const nodes = new Nodes();
   const waiters: Waiter[] = [];
-  const folder = await mkdtemp(join(tmpdir(), "quorate-torture-"));
   let round = 0;
-  let running: ReturnType<StartService> | undefined;
   try {
     for (; round < rounds; round++) {
-      running = start(folder);
+      const { program, connect } = start(lab);
       if (random.below(KILL_AT_START) === 0) {
-        const early = runUntilKilled(running.ready);
         await delay(random.below(KILL_WITHIN_MS));
-        await running.kill();
-        await early;
+        await kill(program);
         continue;
       }
-      const service = await running.ready;
+      const service = await connect();
       await checkAfterRestart(service, ledger, ledger.tokens.slice(-RECHECKED_TOKENS));
       const registeredBefore = ledger.registrations;
       const underLoad = Promise.withResolvers<void>();
@@ -73,13 +74,12 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
       // The first violation ends the run.
       await Promise.race([underLoad.promise, ended]);
       await Promise.race([delay(random.below(KILL_WITHIN_MS)), ended]);
-      await service.kill();
+      await kill(program);
       await ended;
       for (const token of ledger.tokens.slice(-2)) waiters.push(new Waiter(token, ledger.getSize(token)));
       onRound?.(round, ledger);
     }
-    running = start(folder);
-    const service = await running.ready;
+    const service = await start(lab).connect();
     await checkAfterRestart(service, ledger, ledger.tokens);
     await completeAll(service, ledger, nodes, waiters);
     return {
@@ -93,11 +93,12 @@ export async function torture({ start, seed, rounds, onRound }: TortureOptions):
       `torture failed at round ${round}, seed ${seed}: ${error instanceof Error ? error.message : String(error)}`,
       { cause: error },
     );
-  } finally {
-    // If the service has ended by itself, that has already been reported.
-    await running?.kill().catch(() => {});
-    await rm(folder, { recursive: true, force: true });
   }
+}
+
+async function kill(program: Program): Promise<void> {
+  const { code, signal } = await program.stop("SIGKILL");
+  must(signal === "SIGKILL", `the service ended by itself with ${signal ?? code}\n${program.tail()}`);
 }
 
 /** Checks right after a restart that nothing acknowledged is missing, and that no index has gone back. */
@@ -116,7 +117,7 @@ async function runUntilKilled(work: Promise<unknown>): Promise<void> {
   try {
     await work;
   } catch (error) {
-    if (!(error instanceof ServiceDiedError)) throw error;
+    if (!(error instanceof ProgramEndedError)) throw error;
   }
 }
 

@@ -35,6 +35,9 @@ export function requireFound<T>(context: { skip(reason: string): never }, found:
   return context.skip(found.reason);
 }
 
+/** The requirement of a test that runs on any machine. */
+export const nothing: Found<undefined> = { type: "found", value: undefined };
+
 export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
 const CACHE = join(import.meta.dirname, "../../../.cache");

@@ -1,8 +1,6 @@
 /** A cluster of etcd members of any version and quorate nodes, all controlled through the v2 API. */
 import { rmSync } from "node:fs";
-import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
-import { text as readText } from "node:stream/consumers";
 import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { READY, startMember } from "./etcd.ts";
@@ -10,6 +8,7 @@ import { eventually, observe } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { Program } from "./program.ts";
+import { FORM, sendRequest } from "./rig/http.ts";
 import type { SmallDisk } from "./small-disk.ts";
 
 /** A member takes at most 7 s to respond. */
@@ -199,7 +198,10 @@ export class Cluster {
 
   /** Writes through a member, once. After the loss of a member, wait for `leader` first. */
   async put(member: ClusterMember, key: string, value: string): Promise<void> {
-    await expectStatus(putValue(`${member.clientUrl}/v2/keys${key}`, value), 200, 201);
+    const options = { method: "PUT", headers: FORM, signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) };
+    const form = new URLSearchParams({ value }).toString();
+    const { status, body } = await sendRequest(`${member.clientUrl}/v2/keys${key}`, options, form);
+    if (status !== 200 && status !== 201) throw new Error(`answered with ${status}: ${body}`);
   }
 
   /** Writes many values through these members. Each key has one writer, so the key ends with its highest number. */
@@ -313,32 +315,14 @@ export class Cluster {
   }
 }
 
-async function expectStatus(
-  sent: Promise<Pick<Response, "status" | "text">>,
-  ...wanted: readonly number[]
-): Promise<void> {
+async function expectStatus(sent: Promise<Response>, wanted: number): Promise<void> {
   const response = await sent;
   const text = await response.text();
-  if (!wanted.includes(response.status)) throw new Error(`answered with ${response.status}: ${text}`);
+  if (response.status !== wanted) throw new Error(`answered with ${response.status}: ${text}`);
 }
 
 function fetchWithTimeout(url: string, options: RequestInit = {}): Promise<Response> {
   return fetch(url, { ...options, signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
-}
-
-/**
- * Puts a value with `request`, which needs much less CPU time than `fetch`. That matters because tests write thousands
- * of values.
- */
-async function putValue(url: string, value: string): Promise<Pick<Response, "status" | "text">> {
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const headers = { "Content-Type": "application/x-www-form-urlencoded" };
-    const outgoing = request(url, { method: "PUT", headers }, resolve);
-    outgoing.setTimeout(RESPONSE_TIMEOUT_MS, () => outgoing.destroy(new Error(`no response from ${url}`)));
-    outgoing.on("error", reject).end(new URLSearchParams({ value }).toString());
-  });
-  const body = await readText(response);
-  return { status: response.statusCode ?? 0, text: () => Promise.resolve(body) };
 }
 
 function formatInitialCluster(members: readonly Omit<ClusterMember, "program">[]): string {

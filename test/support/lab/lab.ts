@@ -23,6 +23,8 @@ export interface StartOptions {
   readonly place?: Place | undefined;
   /** How long to wait for the program's output or exit. The default is WAIT_TIMEOUT_MS. */
   readonly patienceMs?: number;
+  /** Whether the program is a Node process that takes messages: see rig/helper.ts. */
+  readonly hasChannel?: boolean;
 }
 
 export interface Finished extends Exit {
@@ -44,6 +46,7 @@ export class Lab {
       env: { ...process.env, ...options.env },
       cwd: this.dir,
       patienceMs: options.patienceMs ?? WAIT_TIMEOUT_MS,
+      hasChannel: options.hasChannel ?? false,
     });
     this.#programs.push(program);
     return program;

@@ -1,9 +1,11 @@
 /** Network namespaces on one bridge. The bridge is in the hub, a namespace that is also the clients' machine. */
+
 import { spawnSync } from "node:child_process";
 import { readdirSync, readlinkSync } from "node:fs";
 import { delimiter } from "node:path";
 import { type Found, findProgram, requireBoth } from "./binaries.ts";
 import type { Lab, Place } from "./lab.ts";
+import { openNamespace } from "./namespace.ts";
 import type { Program } from "./program.ts";
 
 export const CLIENT_ADDRESS = "10.0.0.1";
@@ -40,6 +42,25 @@ export async function createBridge(lab: Lab, hub?: Place): Promise<void> {
   const script = `ip link set lo up; ip link add name hub address 02:00:00:00:00:01 type bridge
 ip address add ${CLIENT_ADDRESS}/16 dev hub; ip link set hub up`;
   await lab.ok("sh", ["-ec", script], { place: hub });
+}
+
+/**
+ * Opens a hub in a new namespace, which is also its machines' name server.
+ * @param variables `NAME=VALUE` for every program in the hub and on its machines.
+ * @param hosts Lines of `/etc/hosts`.
+ */
+export async function openHub(
+  lab: Lab,
+  variables: readonly string[] = [],
+  hosts: readonly string[] = [],
+): Promise<Place> {
+  const namespace = await openNamespace(lab, { nameserver: CLIENT_ADDRESS, hosts });
+  const hub: Place = {
+    wrap: (command, args) =>
+      namespace.wrap("env", ["NO_PROXY=*", "no_proxy=*", ...variables, command, ...args]),
+  };
+  await createBridge(lab, hub);
+  return hub;
 }
 
 export class Machine implements Place {

@@ -22,6 +22,7 @@ interface ProgramOptions {
   readonly cwd: string;
   /** The time limit of `waitForOutput` and `waitForExit`. */
   readonly patienceMs: number;
+  readonly hasChannel: boolean;
 }
 
 export class Program {
@@ -38,13 +39,18 @@ export class Program {
     name: string,
     command: string,
     args: readonly string[],
-    { env, cwd, patienceMs }: ProgramOptions,
+    { env, cwd, patienceMs, hasChannel }: ProgramOptions,
   ) {
     this.name = name;
     this.#patienceMs = patienceMs;
     // Two pipes could be read in any order, and Node cannot give a child one pipe for both outputs.
     const merged = ["-c", 'exec "$@" 2>&1', "sh", command, ...args];
-    this.#child = spawn("/bin/sh", merged, { cwd, env, stdio: ["ignore", "pipe", "ignore"] });
+    this.#child = spawn("/bin/sh", merged, {
+      cwd,
+      env,
+      stdio: ["ignore", "pipe", "ignore", ...(hasChannel ? (["ipc"] as const) : [])],
+      serialization: "advanced",
+    });
     this.#child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.output += text;
       this.#wake();
@@ -66,6 +72,11 @@ export class Program {
 
   get pid(): number | undefined {
     return this.#child.pid;
+  }
+
+  /** Node's channel for messages, if the program was started with one. */
+  get channel(): Pick<ChildProcess, "send" | "on"> {
+    return this.#child;
   }
 
   /** The IDs of the processes that its main thread has started, and that still run. */

@@ -17,11 +17,15 @@ export interface Victim {
   readonly installation: string;
 }
 
-export interface Limits {
-  /** The ordinary client's median latency, as a multiple of the quiet one. */
+export interface DelayLimits {
+  /** The median may be this multiple of the base line's, plus `extraMedianMs`. */
   readonly medianRatio: number;
-  /** By how much the client's worst latency may grow. */
+  readonly extraMedianMs: number;
+  /** By how much the worst time may exceed the base line's. */
   readonly extraWorstMs: number;
+}
+
+export interface Limits extends DelayLimits {
   /** The peak memory of any process. */
   readonly megabytes: number;
 }
@@ -39,3 +43,5 @@ export interface Attack {
   /** Prepares the victim and starts the traffic. */
   readonly start: (victim: Victim) => void | Promise<void>;
 }
+
+export type Attacks = Readonly<Record<string, Attack>>;

@@ -1,39 +1,56 @@
-/**
- * Runs attacks in its own process, so that they do not delay the measuring client. It takes one `AttackOrder` at a
- * time.
- */
-import { setTimeout as sleep } from "node:timers/promises";
+/** The attacker's own process, so that its traffic does not delay the measuring client. It runs one attack at a time. */
 import { must } from "#lib/assert.ts";
+import { serveCalls } from "#test/support/lab/rig/helper.ts";
+import type { Tally } from "#test/support/lab/rig/measure.ts";
 import type { Victim } from "./attack.ts";
-import { ATTACKS } from "./attacks.ts";
-import { FLOODS } from "./floods/floods.ts";
-import { sendFlood, type Tally } from "./floods/send-flood.ts";
+import { ATTACKS, FLOODS } from "./catalog.ts";
+import { sendFlood } from "./floods/send-flood.ts";
+import { sendTactics } from "./public/send-tactics.ts";
 import { stopTraffic } from "./traffic.ts";
 
-export interface AttackOrder {
-  readonly name: string;
-  readonly victim: Victim;
-  readonly seconds: number;
-}
+/** Names an attack or a flood, or asks for all tactics of the attack on a public service. */
+export type AttackOrder = { readonly name: string; readonly victim: Victim } | "tactics";
 
-/** The second reply to an order. The first one is sent when the traffic starts. */
 export interface AttackResult {
-  /** Only floods have a tally. */
-  readonly tally: Tally | undefined;
+  /** The responses to a flood. */
+  readonly tally?: Tally;
+  /** What the tactics have sent and got. */
+  readonly report?: string;
   /** The attacker's own CPU time, as a share of one core. */
   readonly cpuShare: number;
 }
 
-async function attack({ name, victim, seconds }: AttackOrder): Promise<void> {
-  const flood = FLOODS[name];
-  if (flood === undefined) await must(ATTACKS[name], () => `no attack is named ${name}`).start(victim);
-  const tally = flood && sendFlood(flood, victim);
-  const before = process.cpuUsage();
-  process.send?.("attacking");
-  await sleep(seconds * 1000);
-  const { user, system } = process.cpuUsage(before);
-  stopTraffic();
-  process.send?.({ tally, cpuShare: (user + system) / 1e6 / seconds } satisfies AttackResult);
+export interface Attacker {
+  /** Prepares the victim, and starts the traffic. */
+  start(order: AttackOrder): Promise<void>;
+  stop(): AttackResult;
 }
 
-process.on("message", (order: AttackOrder) => void attack(order)).on("disconnect", () => process.exit(0));
+type ReadOutcome = () => Omit<AttackResult, "cpuShare">;
+
+async function startTraffic(order: AttackOrder): Promise<ReadOutcome> {
+  if (order === "tactics") {
+    const summarize = await sendTactics();
+    return () => ({ report: summarize() });
+  }
+  const { name, victim } = order;
+  const flood = FLOODS[name];
+  if (flood === undefined) await must(ATTACKS[name], () => `no attack is named ${name}`).start(victim);
+  const outcome = flood === undefined ? {} : { tally: sendFlood(flood, victim) };
+  return () => outcome;
+}
+
+let running: { readOutcome: ReadOutcome; startMs: number; cpu: NodeJS.CpuUsage } | undefined;
+
+serveCalls<Attacker>({
+  async start(order) {
+    running = { readOutcome: await startTraffic(order), startMs: performance.now(), cpu: process.cpuUsage() };
+  },
+  stop() {
+    const { readOutcome, startMs, cpu } = must(running, () => "no attack has started");
+    const { user, system } = process.cpuUsage(cpu);
+    const cpuShare = (user + system) / 1000 / (performance.now() - startMs);
+    stopTraffic();
+    return { ...readOutcome(), cpuShare };
+  },
+});

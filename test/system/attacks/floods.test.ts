@@ -1,7 +1,10 @@
 /** Sends one request of each flood, to show that `npm run attacks` measures handlers and not rejections. */
+
 import { expect, test } from "vitest";
+import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { FLOODS } from "./floods/floods.ts";
+import { sumTally } from "#test/support/lab/rig/measure.ts";
+import { FLOODS } from "./catalog.ts";
 import { sendFlood } from "./floods/send-flood.ts";
 import { stopTraffic } from "./traffic.ts";
 import { startVictim } from "./victims.ts";
@@ -10,7 +13,7 @@ test.for(["filled-service", "filled-public", "filled-node"] as const)(
   "every flood of a %s reaches its handler",
   async (kind, context) => {
     if (process.platform !== "linux") context.skip("the attacks need Linux");
-    const [lab] = openLab(context, { type: "found", value: undefined });
+    const [lab] = openLab(context, nothing);
     context.onTestFinished(stopTraffic);
     const { victim, probe, programs } = await startVictim(lab, kind, { nodes: 1 });
     const floods = Object.entries(FLOODS)
@@ -19,10 +22,8 @@ test.for(["filled-service", "filled-public", "filled-node"] as const)(
     const rejected: Record<string, unknown> = {};
     for (const [name, flood] of floods) {
       const tally = sendFlood(flood, victim, { connections: 1, depth: 1, requests: 1 });
-      const countResponses = (): number =>
-        Object.values(tally.others).reduce((a, b) => a + b, tally.accepted + tally.shed);
-      await expect.poll(countResponses, { interval: 2, message: name }).toBeGreaterThan(0);
-      if (tally.accepted < countResponses()) rejected[name] = structuredClone(tally);
+      await expect.poll(() => sumTally(tally), { interval: 2, message: name }).toBeGreaterThan(0);
+      if (tally.get("accepted") !== sumTally(tally)) rejected[name] = structuredClone(tally);
       stopTraffic();
     }
     expect(rejected).toEqual({});

@@ -4,16 +4,19 @@ import { EventEmitter, once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { silentLogger } from "#lib/log/logger.ts";
+import { startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import type { Attack, Victim } from "./attack.ts";
-import { buildSrvQuery, createToken, fetchDomain } from "./attacks.ts";
 import type { Flood } from "./floods/flood.ts";
 import { fillNode } from "./floods/node-floods.ts";
 import { ADMIN_KEY, fillService } from "./floods/service-floods.ts";
-import { FORM, HOST, PROXY_ADDRESS, sendOk } from "./traffic.ts";
+import { buildSrvQuery } from "./requests.ts";
+import { createToken, fetchDomain, register } from "./service-attacks.ts";
+import { HOST, PROXY_ADDRESS, postV3, sendOk } from "./traffic.ts";
 
 export type VictimKind = (Attack | Flood)["target"];
 
@@ -41,8 +44,9 @@ const FLAGS: Readonly<Record<VictimKind, string>> = {
   "filled-service":
     "--rate-limit 0 --client-limit 0 --dns-rate-limit 0 --dns-allow-transfer 127.0.0.0/8 --admin-key keys --contact ops@example.com",
   "filled-public": "--public discovery.test --admin-key keys --contact ops@example.com",
-  node: "--enable-v2",
-  "filled-node": "--enable-v2 --ui-write",
+  // Every member that the lab starts has --enable-v2.
+  node: "",
+  "filled-node": "--ui-write",
 };
 const PACKAGE = ["bin", "dist", "docs", "migrations", "public", "src", "package.json", "README.md"];
 const NOTHING = { tlsPort: 0, redirectPort: 0, dnsPort: 0, peerPort: 0, metricsPort: 0, facts: {} };
@@ -89,22 +93,26 @@ async function copyPackage(lab: Lab, checkout: string): Promise<string> {
 async function startService(lab: Lab, quorate: string, flags: readonly string[]): Promise<RunningVictim> {
   const port = await getFreePort();
   const dnsPort = await getFreePort();
-  const listen = [`--listen-http=${toUrl(port)}`, `--listen-dns=${HOST}:${dnsPort}`];
   const tlsPort = await getFreePort();
   const redirectPort = await getFreePort();
+  const all = [...flags];
   if (flags.includes("--public")) {
     const { certFile, keyFile } = await ensureSelfSigned(lab.dir, ["discovery.test"], 1, silentLogger);
-    listen.push(
+    all.push(
       `--listen-http=https://${HOST}:${tlsPort},http://0.0.0.0:${redirectPort}`,
       `--cert-file=${certFile}`,
       `--key-file=${keyFile}`,
     );
   }
   writeFileSync(join(lab.dir, "keys"), `admin ${ADMIN_KEY}\n`, { mode: 0o600 });
-  const program = lab.start("service", quorate, ["serve", ...listen, ...flags]);
-  await program.waitForOutput(/ready to serve discovery requests/);
+  const { program } = await Quorate.start(lab, {
+    binary: quorate,
+    port,
+    dns: `${HOST}:${dnsPort}`,
+    flags: all,
+  });
   const token = await createToken(port, 1);
-  await sendOk({ port, method: "PUT", path: `/${token}/1`, headers: FORM }, "value=a=http://a.test:2380");
+  await register(port, token, "1");
   const domain = await fetchDomain(port, token);
   const replies = new EventEmitter().setMaxListeners(0);
   const socket = createSocket("udp4", (reply) => replies.emit(String(reply.readUInt16BE())));
@@ -134,27 +142,23 @@ async function startCluster(
       metricsPort: await getFreePort(),
     })),
   );
-  const programs = members.map(({ name, port, peerPort, metricsPort }) =>
-    lab.start(name, quorate, [
-      "node",
-      `--name=${name}`,
-      `--listen-client-urls=${toUrl(port)}`,
-      `--advertise-client-urls=${toUrl(port)}`,
-      `--listen-peer-urls=${toUrl(peerPort)}`,
-      `--initial-advertise-peer-urls=${toUrl(peerPort)}`,
-      `--listen-metrics-urls=${toUrl(metricsPort)}`,
-      `--initial-cluster=${members.map((member) => `${member.name}=${toUrl(member.peerPort)}`).join(",")}`,
-      ...flags,
-    ]),
+  const node = { version: "quorate", etcd: quorate, command: ["node"] };
+  const initial = members.map(({ name, peerPort }) => `${name}=${toUrl(peerPort)}`).join(",");
+  const started = await Promise.all(
+    members.map(({ name, port, peerPort, metricsPort }) => {
+      const own = [`--initial-cluster=${initial}`, `--listen-metrics-urls=${toUrl(metricsPort)}`, ...flags];
+      return startMember(lab, node, { name, clientPort: port, peerPort, flags: own });
+    }),
   );
-  await Promise.all(programs.map((program) => program.waitForOutput(/ready to serve client requests/)));
+  await waitUntilReady(started);
+  const programs = started.map(({ program }) => program);
   for (const member of members) {
     const { port } = member;
     if (!(await sendOk({ port, path: "/metrics" })).includes("\netcd_server_is_leader 1")) continue;
     const probe = (signal: AbortSignal): Promise<unknown> =>
       sendOk({ port, method: "POST", path: "/v3/kv/put", signal }, '{"key":"YQ==","value":"Yg=="}');
     const term = async (): Promise<number> => {
-      const status = await sendOk({ port, method: "POST", path: "/v3/maintenance/status" }, "{}");
+      const status = await postV3(port, "maintenance/status", {});
       return Number((JSON.parse(status) as { raftTerm: string }).raftTerm);
     };
     return { programs, victim: { ...NOTHING, ...member, installation: lab.dir }, probe, term };

@@ -1,95 +1,68 @@
 /** Injects a seeded sequence of faults into a cluster. */
-
 import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
+import type { CutKind } from "#test/support/lab/peer-links.ts";
+import {
+  aimAt,
+  createFault,
+  type Fault,
+  freeze,
+  injectFaults,
+  type Server,
+  stop,
+} from "#test/support/lab/rig/faults.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
-import type { Random } from "#test/support/random.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
 
 /** The duration of a fault and of the pause after it, in milliseconds. */
 const FAULT_MS = [200, 2500] as const;
 const PEACE_MS = [100, 1500] as const;
 
-export const FAULT_KINDS = [
-  "kill",
-  "kill the leader",
-  "kill all",
-  "end",
-  "stop",
-  "stop the leader",
-  "isolate",
-  "isolate the leader",
-  "silence",
-  "cut one wire",
-] as const;
-export type FaultKind = (typeof FAULT_KINDS)[number];
+export interface FaultReport {
+  readonly operations: number;
+  /** The number of operations with an unknown outcome. */
+  readonly unheard: number;
+}
 
-export class Faults {
-  readonly #cluster: Cluster;
-  readonly #random: Random;
-  readonly counts: Map<FaultKind, number> = new Map();
-
-  constructor(cluster: Cluster, random: Random) {
-    this.#cluster = cluster;
-    this.#random = random;
+/** Runs until the signal aborts, and leaves no fault in effect. Returns the faults. */
+export function disturbCluster(cluster: Cluster, seed: number, signal: AbortSignal): Promise<Fault[]> {
+  const random = createSeededRandom(seed);
+  const faults = listFaults(cluster, random);
+  const pauseBetween = (low: number, high: number): Promise<void> =>
+    pause(low + random.below(high - low), signal);
+  function* drawFaults(): Generator<Fault> {
+    while (!signal.aborted) yield random.pick(faults);
   }
+  return injectFaults(drawFaults(), {
+    hold: () => pauseBetween(...FAULT_MS),
+    rest: () => pauseBetween(...PEACE_MS),
+  });
+}
 
-  /** Runs until the signal aborts, and leaves no fault in effect. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const kind = FAULT_KINDS[this.#random.below(FAULT_KINDS.length)] ?? "kill";
-      await this.#inject(kind, signal);
-      this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-      await pause(this.#drawBetween(PEACE_MS), signal);
-    }
-  }
+function listFaults(cluster: Cluster, random: Random): Fault[] {
+  const { links } = cluster;
+  const toServer = (member: ClusterMember): Server => ({ ...member, restart: () => cluster.restart(member) });
+  const pickMember = (): Server => toServer(random.pick(cluster.members));
+  const findLeader = async (): Promise<Server> => toServer(await cluster.leader());
+  const cut = ({ name }: Server, others: readonly { name: string }[], kind: CutKind): Fault => {
+    const cause = (): void => {
+      for (const other of others) if (other.name !== name) links.cut(name, other.name, kind);
+    };
+    return createFault(`cut ${name}`, cause, () => links.heal());
+  };
+  return [
+    aimAt("kill", pickMember, (victim) => stop("SIGKILL", victim)),
+    aimAt("kill the leader", findLeader, (leader) => stop("SIGKILL", leader)),
+    aimAt("kill all", pickMember, () => repairAtOnce(stop("SIGKILL", ...cluster.members.map(toServer)))),
+    aimAt("end", pickMember, (victim) => repairAtOnce(stop("SIGTERM", victim))),
+    aimAt("stop", pickMember, freeze),
+    aimAt("stop the leader", findLeader, freeze),
+    aimAt("isolate", pickMember, (victim) => cut(victim, cluster.members, "broken")),
+    aimAt("isolate the leader", findLeader, (leader) => cut(leader, cluster.members, "broken")),
+    aimAt("silence", pickMember, (victim) => cut(victim, cluster.members, "silent")),
+    aimAt("cut one wire", pickMember, (victim) => cut(victim, [pickMember()], "broken")),
+  ];
+}
 
-  async #inject(kind: FaultKind, signal: AbortSignal): Promise<void> {
-    const { members, links } = this.#cluster;
-    const victim = kind.endsWith("the leader") ? await this.#cluster.leader() : this.#pickMember();
-    const waitOutFault = (): Promise<void> => pause(this.#drawBetween(FAULT_MS), signal);
-    switch (kind) {
-      case "kill":
-      case "kill the leader":
-        await victim.program.stop("SIGKILL");
-        await waitOutFault();
-        return this.#cluster.restart(victim);
-      case "kill all":
-        await Promise.all(members.map(async ({ program }) => program.stop("SIGKILL")));
-        await Promise.all(members.map(async (member) => this.#cluster.restart(member)));
-        return;
-      case "end":
-        await victim.program.stop("SIGTERM");
-        return this.#cluster.restart(victim);
-      case "stop":
-      case "stop the leader":
-        victim.program.kill("SIGSTOP");
-        await waitOutFault();
-        victim.program.kill("SIGCONT");
-        return;
-      case "isolate":
-      case "isolate the leader":
-      case "silence":
-        for (const other of members)
-          if (other !== victim) links.cut(victim.name, other.name, kind === "silence" ? "silent" : "broken");
-        await waitOutFault();
-        links.heal();
-        return;
-      case "cut one wire": {
-        const other = this.#pickMember();
-        links.cut(victim.name, other.name);
-        await waitOutFault();
-        links.heal();
-      }
-    }
-  }
-
-  #pickMember(): ClusterMember {
-    const { members } = this.#cluster;
-    const member = members[this.#random.below(members.length)];
-    if (member === undefined) throw new Error("an empty cluster");
-    return member;
-  }
-
-  #drawBetween([low, high]: readonly [number, number]): number {
-    return low + this.#random.below(high - low);
-  }
+function repairAtOnce(fault: Fault): Fault {
+  return { name: fault.name, during: () => fault.during(() => Promise.resolve()) };
 }

@@ -8,16 +8,15 @@ import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts"
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
-import { createSeededRandom } from "#test/support/random.ts";
-import { Faults } from "./faults.ts";
+import { disturbCluster, type FaultReport } from "./faults.ts";
 import { createSeededFlags } from "./v3/flags.ts";
-import { type FaultReport, OPERATIONS_MIN, runV3Faults } from "./v3/run.ts";
+import { OPERATIONS_MIN, runV3Faults } from "./v3/run.ts";
 
 const SECONDS = 12;
 
-async function runUnderFaults(cluster: Cluster, seed: number): Promise<FaultReport> {
-  const faults = new Faults(cluster, createSeededRandom(seed));
-  return runV3Faults(cluster, { seed, clients: 6 }, () => faults.run(AbortSignal.timeout(SECONDS * 1000)));
+function runUnderFaults(cluster: Cluster, seed: number): Promise<FaultReport> {
+  const disturb = (): Promise<unknown> => disturbCluster(cluster, seed, AbortSignal.timeout(SECONDS * 1000));
+  return runV3Faults(cluster, { seed, clients: 6 }, disturb);
 }
 
 test.concurrent("three quorate nodes stay linearizable under v3 load with kills, pauses and partitions", async (context) => {

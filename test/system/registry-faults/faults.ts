@@ -1,71 +1,37 @@
 /** The faults of a run. They happen one at a time. */
-import type { Random } from "#test/sim/random.ts";
-import type { Machine } from "#test/support/lab/machine.ts";
-import { findLeader, type Server, type Site } from "./site.ts";
 
-export interface Fault {
-  readonly name: string;
+import type { Machine } from "#test/support/lab/machine.ts";
+import { aimAt, createFault, type Fault, freeze, stop } from "#test/support/lab/rig/faults.ts";
+import type { Random } from "#test/support/random.ts";
+import { findLeader, type Site, type SiteServer } from "./site.ts";
+
+export interface SiteFault extends Fault {
   /** True if no front end is left. The loss of the store's quorum is measured instead (store-outages.ts). */
   readonly isOutage?: boolean;
-  /** Causes the fault, waits for `hold` and repairs it. */
-  during(hold: () => Promise<void>): Promise<void>;
 }
 
-const toMachines = (servers: readonly Server[]): Machine[] => servers.map(({ machine }) => machine);
-const joinNames = (machines: readonly Machine[]): string => machines.map(({ name }) => name).join(", ");
-
-function stop(signal: "SIGKILL" | "SIGTERM", ...servers: readonly Server[]): Fault {
-  return {
-    name: `${signal} ${joinNames(toMachines(servers))}`,
-    async during(hold) {
-      await Promise.all(servers.map(({ program }) => program.stop(signal)));
-      await hold();
-      for (const server of servers) server.program = await server.start();
-    },
-  };
-}
-
-function freeze(server: Server): Fault {
-  return {
-    name: `pause ${server.machine.name}`,
-    async during(hold) {
-      server.program.kill("SIGSTOP");
-      await hold();
-      server.program.kill("SIGCONT");
-    },
-  };
-}
+const toMachines = (servers: readonly SiteServer[]): Machine[] => servers.map(({ machine }) => machine);
 
 function cut(machine: Machine, ...others: readonly Machine[]): Fault {
-  return {
-    name: `cut ${machine.name} from ${joinNames(others)}`,
-    async during(hold) {
-      // Responses are lost first, so that some requests take effect without their sender's knowledge.
-      await machine.dropFrom(others);
-      for (const other of others) await other.dropFrom([machine]);
-      await hold();
-      await Promise.all([machine, ...others].map((each) => each.acceptAll()));
-    },
+  const cause = async (): Promise<void> => {
+    // Responses are lost first, so that some requests take effect without their sender's knowledge.
+    await machine.dropFrom(others);
+    for (const other of others) await other.dropFrom([machine]);
   };
+  const repair = (): Promise<unknown> => Promise.all([machine, ...others].map((each) => each.acceptAll()));
+  return createFault(`cut ${machine.name} from ${others.map(({ name }) => name).join(", ")}`, cause, repair);
 }
 
-function replace(server: Server): Fault {
+function replace(server: SiteServer): Fault {
   return {
-    name: `replace ${server.machine.name}`,
+    name: `replace ${server.name}`,
     async during(hold) {
       await server.machine.unplug();
       await server.program.stop("SIGKILL");
       await hold();
       await server.machine.plugIn();
-      server.program = await server.start();
+      await server.restart();
     },
-  };
-}
-
-function atLeader(site: Site, verb: string, createFault: (leader: Server) => Fault): Fault {
-  return {
-    name: `${verb} the store's leader`,
-    during: async (hold) => createFault(await findLeader(site)).during(hold),
   };
 }
 
@@ -76,7 +42,11 @@ export function drawShortRound(site: Site, random: Random): Fault[] {
     stop("SIGKILL", random.pick(fronts)),
     cut(random.pick(fronts).machine, ...toMachines(stores)),
     freeze(random.pick(fronts)),
-    atLeader(site, "SIGKILL", (leader) => stop("SIGKILL", leader)),
+    aimAt(
+      "SIGKILL the store's leader",
+      () => findLeader(site),
+      (leader) => stop("SIGKILL", leader),
+    ),
   ];
 }
 
@@ -84,7 +54,7 @@ export function drawShortRound(site: Site, random: Random): Fault[] {
  * Returns a fault for every link and every process. The outages come last, so that they cannot excuse what another
  * fault did.
  */
-export function drawFullRound(site: Site, random: Random): Fault[] {
+export function drawFullRound(site: Site, random: Random): SiteFault[] {
   const { balancers, fronts, stores } = site;
   const etcds = toMachines(stores);
   const links = (from: readonly Machine[], to: readonly Machine[]): Fault[] =>
@@ -96,10 +66,14 @@ export function drawFullRound(site: Site, random: Random): Fault[] {
     ...[...fronts, ...stores].flatMap((server) => [stop("SIGKILL", server), freeze(server)]),
     stop("SIGTERM", random.pick(fronts)),
     cut(random.pick(fronts).machine, ...etcds),
-    atLeader(site, "isolate", ({ machine }) => cut(machine, ...etcds.filter((etcd) => etcd !== machine))),
+    aimAt(
+      "isolate the store's leader",
+      () => findLeader(site),
+      ({ machine }) => cut(machine, ...etcds.filter((etcd) => etcd !== machine)),
+    ),
   ];
   const shuffled: Fault[] = [];
-  for (const fault of faults) shuffled.splice(random.between(0, shuffled.length), 0, fault);
+  for (const fault of faults) shuffled.splice(random.below(shuffled.length + 1), 0, fault);
   return [
     replace(random.pick(fronts)),
     ...shuffled,

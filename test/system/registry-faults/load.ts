@@ -1,8 +1,10 @@
 /** Starts clusters at a fixed rate, so that slow clusters do not reduce the load during a fault. */
-import type { Random } from "#test/sim/random.ts";
+
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { pause } from "#test/support/lab/rig/time.ts";
+import { count, type Tally } from "#test/support/lab/rig/measure.ts";
+import { pause, startEvery } from "#test/support/lab/rig/time.ts";
+import type { Random } from "#test/support/random.ts";
 import type { TokenHistory } from "./history.ts";
 import { createRealMembers, createSimulatedMembers, type Members } from "./members.ts";
 import { BALANCER_ADDRESSES, DOMAIN } from "./site.ts";
@@ -22,7 +24,7 @@ export class Load {
   readonly tokens: TokenHistory[] = [];
   readonly failedCreations: number[] = [];
   /** The responses of `/new` by status. 0 means that there was none. */
-  readonly statuses: Map<number, number> = new Map();
+  readonly statuses: Tally = new Map();
   /** No cluster starts while this is true. */
   isSuspended = false;
   readonly #lab: Lab;
@@ -33,18 +35,15 @@ export class Load {
     this.#random = random;
   }
 
-  /** Starts clusters until `signal` aborts, and then waits for them. */
-  async run(etcds: readonly EtcdBinaries[], signal: AbortSignal): Promise<void> {
-    const clusters: Promise<unknown>[] = [];
-    const runEvery = async (ms: number, start: (n: number) => Promise<unknown>): Promise<void> => {
-      for (let n = 0; !signal.aborted; await pause(ms, signal))
-        if (!this.isSuspended) clusters.push(start(n++));
-    };
+  /** Starts clusters until `end`, and then waits for them. */
+  async run(etcds: readonly EtcdBinaries[], end: Promise<unknown>): Promise<void> {
+    let simulated = 0;
+    const formEvery = (ms: number, form: () => Promise<unknown>): Promise<unknown> =>
+      startEvery(ms, end, () => (this.isSuspended ? Promise.resolve() : form()));
     await Promise.all([
-      runEvery(SIMULATED_EVERY_MS, (n) => this.#formSimulatedCluster(n)),
-      runEvery(REAL_EVERY_MS, () => this.#formRealCluster(this.#random.pick(etcds))),
+      formEvery(SIMULATED_EVERY_MS, () => this.#formSimulatedCluster(simulated++)),
+      formEvery(REAL_EVERY_MS, () => this.#formRealCluster(this.#random.pick(etcds))),
     ]);
-    await Promise.all(clusters);
   }
 
   /** For every fifth cluster, three clients claim the same domain at once. */
@@ -68,10 +67,10 @@ export class Load {
     if (token !== undefined) await this.#form(createRealMembers(this.#lab, etcd, token), token.size);
   }
 
-  async #form(members: Members, count: number): Promise<void> {
+  async #form(members: Members, length: number): Promise<void> {
     const spreadMs = this.#random.pick([0, SPREAD_MS]);
-    const starts = Array.from({ length: count }, async () => {
-      await pause(this.#random.between(0, spreadMs));
+    const starts = Array.from({ length }, async () => {
+      await pause(this.#random.below(spreadMs + 1));
       // A failed member is replaced, so that the others have no reason to keep waiting.
       while ((await members.add()).type === "failed") await pause(RETRY_MS);
     });
@@ -82,7 +81,7 @@ export class Load {
   async #create(wanted: Wanted): Promise<TokenHistory | undefined> {
     const query = `size=${wanted.size}${wanted.domain === undefined ? "" : `&domain=${wanted.domain}`}`;
     const [status, url] = await get(`https://${this.#random.pick(BALANCER_ADDRESSES)}/new?${query}`);
-    this.statuses.set(status, (this.statuses.get(status) ?? 0) + 1);
+    count(this.statuses, status);
     if (status !== 200 && wanted.domain === undefined) this.failedCreations.push(performance.now());
     if (status !== 200) return undefined;
     const token = { ...wanted, url, members: [], finals: [] };

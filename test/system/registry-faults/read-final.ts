@@ -2,9 +2,12 @@
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Final, parseToken, type TokenHistory, toEntry } from "./history.ts";
-import type { Server } from "./site.ts";
+import type { SiteServer } from "./site.ts";
 
-export async function readFinal(front: Server, { url, domain }: TokenHistory): Promise<Final | undefined> {
+export async function readFinal(
+  front: SiteServer,
+  { url, domain }: TokenHistory,
+): Promise<Final | undefined> {
   const { node } = await eventually(`${front.url} answers`, async () => {
     const response = await fetch(`${front.url}/${parseToken(url)}`);
     const body = observe(await response.json()) as {

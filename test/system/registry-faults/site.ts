@@ -7,6 +7,7 @@ import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { createBridge, Machine } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import type { Server } from "#test/support/lab/rig/faults.ts";
 import { BALANCERS, FRONT_ENDS } from "../deploy/balancers.ts";
 import { MEMBERS } from "../deploy/files.ts";
 
@@ -14,17 +15,15 @@ const PROBE_TIMEOUT_MS = 2000;
 export const BALANCER_ADDRESSES: readonly string[] = BALANCERS.map((_, at) => `10.0.3.${10 + at}`);
 export const DOMAIN = "example.com";
 
-export interface Server {
+export interface SiteServer extends Server {
   readonly machine: Machine;
   readonly url: string;
-  program: Program;
-  start(): Promise<Program> | Program;
 }
 
 export interface Site {
   readonly balancers: readonly Machine[];
-  readonly fronts: readonly Server[];
-  readonly stores: readonly Server[];
+  readonly fronts: readonly SiteServer[];
+  readonly stores: readonly SiteServer[];
 }
 
 export async function openSite(lab: Lab, etcd: EtcdBinaries, certificate: Certificate): Promise<Site> {
@@ -47,7 +46,7 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, certificate: Certif
   return { stores, fronts, balancers: await Promise.all(balancers) };
 }
 
-async function openStore(lab: Lab, etcd: EtcdBinaries, machine: Machine): Promise<Server> {
+function openStore(lab: Lab, etcd: EtcdBinaries, machine: Machine): Promise<SiteServer> {
   const { name, address: host } = machine;
   const flags = [
     `--initial-cluster=${MEMBERS.map((address, at) => `etcd${at}=http://${address}:2380`).join(",")}`,
@@ -55,12 +54,14 @@ async function openStore(lab: Lab, etcd: EtcdBinaries, machine: Machine): Promis
     "--auto-compaction-retention=2s",
   ];
   const options = { name, host, place: machine, clientPort: 2379, peerPort: 2380, flags };
-  const start = async (): Promise<Program> => (await startMember(lab, etcd, options)).program;
-  await machine.plugIn();
-  return { machine, url: `http://${host}:2379`, start, program: await start() };
+  return openServer(
+    machine,
+    `http://${host}:2379`,
+    async () => (await startMember(lab, etcd, options)).program,
+  );
 }
 
-async function openFront(lab: Lab, stores: readonly Server[], machine: Machine): Promise<Server> {
+function openFront(lab: Lab, stores: readonly SiteServer[], machine: Machine): Promise<SiteServer> {
   const url = `http://${machine.address}:8087`;
   const args = [
     "serve",
@@ -73,16 +74,27 @@ async function openFront(lab: Lab, stores: readonly Server[], machine: Machine):
     // All members share one address.
     "--gc-interval=5s",
   ];
-  const start = (): Program => lab.start(machine.name, QUORATE, args, { place: machine });
+  return openServer(machine, url, () => lab.start(machine.name, QUORATE, args, { place: machine }));
+}
+
+async function openServer(
+  machine: Machine,
+  url: string,
+  start: () => Promise<Program> | Program,
+): Promise<SiteServer> {
   await machine.plugIn();
-  return { machine, url, start, program: start() };
+  const restart = async (): Promise<void> => {
+    server.program = await start();
+  };
+  const server = { name: machine.name, machine, url, program: await start(), restart };
+  return server;
 }
 
 /**
  * Waits until all these servers are healthy.
  * @throws Error if a server has ended by itself, or does not recover.
  */
-export async function waitUntilHealthy(servers: readonly Server[]): Promise<void> {
+export async function waitUntilHealthy(servers: readonly SiteServer[]): Promise<void> {
   for (const { url, program } of servers) {
     await Promise.race([waitForOk(`${url}/health`), program.exited]);
     if (!program.running) throw new Error(`${program.name} ended by itself\n${program.tail()}`);
@@ -97,7 +109,7 @@ async function waitForOk(url: string): Promise<void> {
   });
 }
 
-export function findLeader({ stores }: Site): Promise<Server> {
+export function findLeader({ stores }: Site): Promise<SiteServer> {
   return eventually("the store has a leader", async () => {
     for (const store of stores) {
       const response = await fetch(`${store.url}/v2/stats/self`, {

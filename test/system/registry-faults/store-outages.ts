@@ -1,4 +1,5 @@
 /** Measures when the store had no quorum, by writing to its members directly. */
+import { sendRequest } from "#test/support/lab/rig/http.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import type { Outage } from "./history.ts";
 
@@ -23,15 +24,9 @@ export async function measureStoreOutages(urls: readonly string[], signal: Abort
   return outages;
 }
 
-async function acceptsWrite(url: string): Promise<boolean> {
-  try {
-    const response = await fetch(`${url}/v2/keys/probe`, {
-      method: "PUT",
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    await response.text();
-    return response.ok;
-  } catch {
-    return false;
-  }
+function acceptsWrite(url: string): Promise<boolean> {
+  return sendRequest(`${url}/v2/keys/probe`, { method: "PUT", signal: AbortSignal.timeout(TIMEOUT_MS) }).then(
+    ({ status }) => status < 300,
+    () => false,
+  );
 }

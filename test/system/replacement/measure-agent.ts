@@ -1,8 +1,7 @@
 /** Measures what an agent costs at rest, and how long a replacement, a recovery and a restore take. */
+
 import { match, strictEqual } from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { awaitBackup } from "#test/interop/agent/await-backup.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -10,36 +9,30 @@ import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import type { Host } from "#test/support/lab/fleet/host.ts";
 import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
+import { readCpuMs, readMemoryBytes } from "#test/support/lab/rig/measure.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 
 const WARM_UP_MS = 20_000;
 /** A multiple of the agent's slowest regular task. */
 const REST_MS = 30_000;
 const REPLACE_AFTER_MS = 5000;
 const WRITE_PAUSE_MS = 100;
-/** The unit of the times in /proc. */
-const TICK_MS = 10;
 const GENERATION_REVISIONS = 1e12;
 
-export interface MeasureOptions {
-  readonly kind: EtcdBinaries;
-  /** With TLS and authentication. */
-  readonly isSecure: boolean;
-  /** Gets the lines of a table. */
-  readonly print: (line: string) => void;
-}
-
-export async function measureAgent(lab: Lab, { kind, isSecure, print }: MeasureOptions): Promise<void> {
+/** @param isSecure Whether to use TLS and authentication. */
+export async function measureAgent(lab: Lab, kind: EtcdBinaries, isSecure: boolean): Promise<void> {
   const printRow = (event: string, value: number, unit: string): void =>
-    print(`${event.padEnd(48)}${value.toFixed(1).padStart(6)} ${unit}`);
+    console.log(`${event.padEnd(48)}${value.toFixed(1).padStart(6)} ${unit}`);
   const fleet = await Fleet.open(lab, { etcdctl: kind.etcdctl, hasTls: isSecure });
   const backups = join(lab.dir, "backups");
   fleet.image = { flags: [`--backup-to=${backups}`], env: {} };
   const founders = await fleet.found(kind);
   if (isSecure) await fleet.enableAuth(founders[0]);
 
-  await sleep(WARM_UP_MS);
+  await pause(WARM_UP_MS);
   const shares = await Promise.all(founders.map(measureCpuShare));
-  printRow("the largest agent at rest", Math.max(...founders.map(readResidentMib)), "MiB");
+  const residentBytes = founders.map(({ program }) => readMemoryBytes(program, "VmRSS"));
+  printRow("the largest agent at rest", Math.max(...residentBytes) / 2 ** 20, "MiB");
   printRow("the busiest agent at rest", 100 * Math.max(...shares), "% of a core");
 
   const recorder = new WriteRecorder(lab, fleet, () => undefined);
@@ -75,21 +68,9 @@ export async function measureAgent(lab: Lab, { kind, isSecure, print }: MeasureO
   await time("restore", "--time=latest", 3);
 }
 
-async function measureCpuShare(host: Host): Promise<number> {
-  const beforeMs = readCpuMs(host);
-  await sleep(REST_MS);
-  return (readCpuMs(host) - beforeMs) / REST_MS;
-}
-
-/** Adds utime, stime, cutime and cstime (proc_pid_stat(5)), so it counts the jobs that have ended, but not the member. */
-function readCpuMs({ program }: Host): number {
-  const afterName = readFileSync(`/proc/${program.pid}/stat`, "utf8").replace(/.*\) /s, "");
-  return afterName
-    .split(" ")
-    .slice(11, 15)
-    .reduce((sum, ticks) => sum + Number(ticks) * TICK_MS, 0);
-}
-
-function readResidentMib({ program }: Host): number {
-  return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${program.pid}/status`, "utf8"))?.[1]) / 1024;
+/** This counts the agent's jobs that have ended, but not its member. */
+async function measureCpuShare({ program }: Host): Promise<number> {
+  const beforeMs = readCpuMs(program);
+  await pause(REST_MS);
+  return (readCpuMs(program) - beforeMs) / REST_MS;
 }

@@ -2,8 +2,8 @@
  * Runs one cluster of each kind. `npm run soak -- --of replacement` takes it through its whole lifecycle, `--of agent`
  * takes measurements, and `--of upkeep` leaves it without an operator.
  */
+
 import { join } from "node:path";
-import { inspect } from "node:util";
 import {
   type EtcdBinaries,
   etcd34,
@@ -14,7 +14,8 @@ import {
   quorateNode,
 } from "#test/support/lab/binaries.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
-import { Lab } from "#test/support/lab/lab.ts";
+import type { Lab } from "#test/support/lab/lab.ts";
+import { LOGS, runInLab } from "#test/support/lab/rig/run.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { describeLifecycle, type LifecycleOptions, runLifecycle } from "./lifecycle.ts";
 import { measureAgent } from "./measure-agent.ts";
@@ -45,13 +46,11 @@ interface SoakOptions {
   readonly seed: number;
 }
 
-/** Runs the soak, and returns the exit code. It is also 1 if nothing could run. */
-export async function soakReplacement(
+/** Returns whether all runs have passed, and false if nothing could run. */
+export async function soakFleets(
   subject: "replacement" | "agent" | "upkeep",
   options: SoakOptions,
-  logs: string,
-  print: (line: string) => void,
-): Promise<number> {
+): Promise<boolean> {
   const { only, minutes, seed } = options;
   const passed: boolean[] = [];
   const runs = MATRIX.filter(([name, needs]) =>
@@ -62,34 +61,26 @@ export async function soakReplacement(
   for (const [name, needs, isSecure = false] of runs.filter(([each]) => only === "" || each === only)) {
     const missing = [fleetsNeed, ...tools, ...needs].find((need) => need.type === "missing");
     if (missing !== undefined) {
-      print(`${name}: skipped, because ${missing.reason}`);
+      console.log(`${name}: skipped, because ${missing.reason}`);
       continue;
     }
     const kinds = needs.flatMap((need) => (need.type === "found" ? need.value : []));
-    const lab = new Lab();
-    print(`\n${name}`);
-    try {
-      if (subject === "replacement") await checkLifecycle(lab, { kinds, isSecure, print });
-      else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options, print);
-      else for (const kind of kinds) await measureAgent(lab, { kind, isSecure, print });
-      passed.push(true);
-    } catch (error) {
-      lab.saveOutputs(join(logs, name));
-      print(
-        `${name}: ${inspect(error)}\nwhole logs: ${join(logs, name)}\nagain: npm run soak -- --of ${subject} --only '${name}'${more}`,
-      );
-      passed.push(false);
-    } finally {
-      await lab.close();
-    }
+    const work = async (lab: Lab): Promise<void> => {
+      if (subject === "replacement") await checkLifecycle(lab, { kinds, isSecure });
+      else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options);
+      else for (const kind of kinds) await measureAgent(lab, kind, isSecure);
+    };
+    console.log(`\n${name}`);
+    const again = `npm run soak -- --of ${subject} --only '${name}'${more}`;
+    passed.push(await runInLab({ logs: join(LOGS, name), again }, work));
   }
-  if (passed.length === 0) print(`nothing ran; the runs are: ${runs.map(([name]) => name).join(", ")}`);
-  return passed.length > 0 && passed.every(Boolean) ? 0 : 1;
+  if (passed.length === 0) console.log(`nothing ran; the runs are: ${runs.map(([name]) => name).join(", ")}`);
+  return passed.length > 0 && passed.every(Boolean);
 }
 
 async function checkLifecycle(
   lab: Lab,
-  options: Pick<LifecycleOptions, "kinds" | "isSecure" | "print">,
+  options: Pick<LifecycleOptions, "kinds" | "isSecure">,
 ): Promise<void> {
   const weed = seaweedfs.type === "found" ? seaweedfs.value : "";
   const lifecycle = await runLifecycle(lab, {
@@ -97,21 +88,17 @@ async function checkLifecycle(
     needsSnapshots: true,
     writePauseMs: WRITE_PAUSE_MS,
     weed,
+    print: console.log,
   });
-  options.print(describeLifecycle(lifecycle));
+  console.log(describeLifecycle(lifecycle));
   if (lifecycle.lost.length > 0) throw new Error("acknowledged writes are lost", { cause: lifecycle.lost });
 }
 
-async function checkUpkeep(
-  lab: Lab,
-  kind: EtcdBinaries,
-  { minutes, seed }: SoakOptions,
-  print: (line: string) => void,
-): Promise<void> {
+async function checkUpkeep(lab: Lab, kind: EtcdBinaries, { minutes, seed }: SoakOptions): Promise<void> {
   // etcd 3.7 is too new for a cluster of 3.5, and etcd 3.4 is too old for all three kinds.
   const wrong = kind.version.startsWith("3.5.") && etcd37.type === "found" ? etcd37 : etcd34;
   if (wrong.type === "missing" || seaweedfs.type === "missing") throw new Error("a program is missing");
-  const options = { kind, wrongVersion: wrong.value, weed: seaweedfs.value, minutes, seed, print };
+  const options = { kind, wrongVersion: wrong.value, weed: seaweedfs.value, minutes, seed };
   const soak = await UpkeepSoak.open(lab, options);
   await soak.run();
 }

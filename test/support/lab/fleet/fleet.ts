@@ -14,8 +14,8 @@ import { type Certificate, makeAuthority } from "#test/support/lab/certificates.
 import { PATIENT } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
-import { CLIENT_ADDRESS, createBridge, probeMachines } from "#test/support/lab/machine.ts";
-import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
+import { CLIENT_ADDRESS, openHub, probeMachines } from "#test/support/lab/machine.ts";
+import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { Host, type Variables } from "./host.ts";
 
@@ -89,11 +89,7 @@ export class Fleet {
   }
 
   static async open(lab: Lab, options: FleetOptions): Promise<Fleet> {
-    const namespace = await openNamespace(lab, { nameserver: CLIENT_ADDRESS });
-    const hub: Place = {
-      wrap: (command, args) => namespace.wrap("env", ["NO_PROXY=*", "no_proxy=*", command, ...args]),
-    };
-    await createBridge(lab, hub);
+    const hub = await openHub(lab);
     const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
     const service = await Quorate.start(lab, { ...where });
     const url = await service.newSignedToken();

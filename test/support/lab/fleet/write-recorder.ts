@@ -1,8 +1,10 @@
 /** Writes to a cluster continuously, and measures how much each event in its lifecycle disrupts the writes. */
+
 import { join } from "node:path";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { formatSeconds } from "#test/support/lab/rig/time.ts";
 import type { Fleet } from "./fleet.ts";
 import type { Host } from "./host.ts";
 
@@ -116,5 +118,3 @@ export class WriteRecorder {
 function formatRow(name: string, healthy: string, gap: string, typed: string): string {
   return `${name.padEnd(20)}${healthy.padStart(14)}${gap.padStart(16)}  ${typed}`;
 }
-
-export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

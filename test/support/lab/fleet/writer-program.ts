@@ -5,12 +5,10 @@
  * With a value size, the same transaction overwrites one of a few other keys, and the line ends with `KEY BYTES`.
  * SIGUSR2 begins a burst, and ends it again. The credentials are in etcdctl's variables.
  */
+
 import { resolveSrv } from "node:dns/promises";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import http, { type IncomingMessage } from "node:http";
-import https from "node:https";
-import { json } from "node:stream/consumers";
+import { sendRequest } from "../rig/http.ts";
 import { pause } from "../rig/time.ts";
 
 const LOOKUP_MS = 1000;
@@ -46,14 +44,10 @@ function readNamedFile(variable: string): Buffer | undefined {
   return path === undefined ? undefined : readFileSync(path);
 }
 
-/** Posts with Node's own client, because `fetch` cannot present a certificate. */
 async function post(url: string, body: object, token: string, timeoutMs: number): Promise<GatewayResponse> {
   const headers = token === "" ? {} : { authorization: token };
   const options = { method: "POST", headers, signal: AbortSignal.timeout(timeoutMs), ...tls };
-  const request = (scheme === "https" ? https : http).request(url, options);
-  request.on("error", () => {}).end(JSON.stringify(body));
-  const [response] = (await once(request, "response")) as [IncomingMessage];
-  return (await json(response)) as GatewayResponse;
+  return JSON.parse((await sendRequest(url, options, JSON.stringify(body))).body) as GatewayResponse;
 }
 
 async function logIn(url: string): Promise<string> {

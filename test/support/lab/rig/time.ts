@@ -1,4 +1,4 @@
-/** Real delays, for the duration of faults and the pauses between requests. */
+/** Real delays, for the duration of faults and the pace of load. */
 import { setTimeout as timer } from "node:timers/promises";
 
 /**
@@ -12,3 +12,20 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
     if (signal?.aborted !== true) throw error;
   }
 }
+
+/**
+ * Calls `start` now and at every interval until `end`, and then waits for all calls. It does not wait between them,
+ * because a slow server would otherwise reduce its own load, and a long stall would count as one slow request.
+ */
+export async function startEvery<T>(
+  intervalMs: number,
+  end: Promise<unknown>,
+  start: (round: number) => Promise<T>,
+): Promise<T[]> {
+  const started = [start(0)];
+  const interval = setInterval(() => started.push(start(started.length)), intervalMs);
+  await end.finally(() => clearInterval(interval));
+  return Promise.all(started);
+}
+
+export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

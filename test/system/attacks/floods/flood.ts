@@ -1,5 +1,7 @@
 /** The description of a flood: one valid request, which the attacker sends on many connections. */
+
 import type { Victim } from "../attack.ts";
+import { buildHttpRequest } from "../requests.ts";
 
 export interface Flood {
   readonly target: "filled-service" | "filled-public" | "filled-node";
@@ -64,16 +66,4 @@ export function buildHttpFloods(target: Flood["target"], prefix: string, table: 
     return [name, { target, protocol: "http", route, request, ...options }];
   });
   return Object.fromEntries(floods);
-}
-
-export function buildHttpRequest(
-  route: string,
-  body: string | Uint8Array,
-  headers: HttpOptions["headers"],
-): Buffer {
-  const bytes = Buffer.from(body);
-  const described = { "Content-Type": "application/x-www-form-urlencoded", "Content-Length": bytes.length };
-  const all = { Host: "localhost", ...(bytes.length > 0 && described), ...headers };
-  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
-  return Buffer.concat([Buffer.from(`${route} HTTP/1.1\r\n${lines.join("")}\r\n`), bytes]);
 }

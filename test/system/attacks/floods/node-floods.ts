@@ -1,4 +1,5 @@
 /** A flood of each method and route of a node, and the data that makes their requests expensive. */
+
 import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { must } from "#lib/assert.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
@@ -7,6 +8,7 @@ import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
 import { METHODS } from "#test/support/api-methods.ts";
+import { FORM } from "#test/support/lab/rig/http.ts";
 import { newPermission } from "#wire/proto/gen/auth.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
 import { Election, newLeaderKey } from "#wire/proto/gen/election.ts";
@@ -17,15 +19,9 @@ import { Code } from "#wire/proto/rpc-error.ts";
 import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
-import { FORM, HOST, sendOk } from "../traffic.ts";
-import {
-  buildHttpFloods,
-  buildHttpRequest,
-  EVENTS,
-  type Flood,
-  type Floods,
-  type HttpTable,
-} from "./flood.ts";
+import { buildHttpRequest, toFolderRange } from "../requests.ts";
+import { HOST, postV3, sendOk } from "../traffic.ts";
+import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable } from "./flood.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -42,7 +38,7 @@ const LEASE = 1n;
 const PUTS_PER_TXN = 25;
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const ALL_KEYS = { key: bytes("many/"), rangeEnd: bytes("many0") };
+const ALL_KEYS = toFolderRange("many");
 const SORTED = { ...ALL_KEYS, sortTarget: 4, sortOrder: 2 };
 const COUNT = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ ...ALL_KEYS, countOnly: true }) });
 const USER = { name: "user", password: "password" };
@@ -62,7 +58,7 @@ const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   "KV/Range (one key)": { fields: { key: bytes("many/1") } },
   "KV/RangeStream": { fields: ALL_KEYS },
   "KV/Put": { fields: { key: bytes("put"), value: Buffer.alloc(100) } },
-  "KV/DeleteRange": { fields: { key: bytes("none/"), rangeEnd: bytes("none0"), prevKv: true } },
+  "KV/DeleteRange": { fields: { ...toFolderRange("none"), prevKv: true } },
   "KV/Txn": { fields: { success: Array.from({ length: 128 }, () => COUNT) } },
   "KV/Txn (write)": {
     fields: {
@@ -294,7 +290,7 @@ export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
     ),
   );
   const large = { key: btoa("large"), value: btoa("<".repeat(LARGE_VALUE_BYTES)) };
-  await sendOk({ port, method: "POST", path: "/v3/kv/put" }, JSON.stringify(large));
+  await postV3(port, "kv/put", large);
   await call(rpc.Auth.UserAdd, USER);
   await call(rpc.Auth.RoleAdd, PERMISSION);
   const elected = await call(Election.Campaign, { name: bytes("vote"), lease: LEASE });

@@ -1,23 +1,16 @@
 /** Sends a flood and counts the responses. The attacker shares the victim's cores, so it skips over response bodies. */
+
 import { createSocket } from "node:dgram";
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { GrpcConnection } from "#bench/load/grpc-connection.ts";
 import { RCODE } from "#discovery/dns/protocol.ts";
+import { count, type Tally } from "#test/support/lab/rig/measure.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { Victim } from "../attack.ts";
 import { getAttackerAddress, HOST, onStop, runEvery } from "../traffic.ts";
 import type { Flood } from "./flood.ts";
 import { createResponseReader } from "./response-reader.ts";
-
-export interface Tally {
-  /** Responses from the route's handler. */
-  accepted: number;
-  /** Responses that ask the client to retry later. */
-  shed: number;
-  /** All other responses and lost connections, by status. */
-  readonly others: Record<string, number>;
-}
 
 export interface Intensity {
   readonly connections: number;
@@ -56,14 +49,16 @@ interface Channel {
   answeredAt: number;
 }
 
-/** Sends the flood until `stopTraffic` is called. Returns a tally that keeps being updated. */
+/**
+ * Sends the flood until `stopTraffic` is called. Returns a tally that keeps being updated. It counts responses from the
+ * route's handler as "accepted", those that ask the client to retry later as "shed", and all others by their status.
+ */
 export function sendFlood(flood: Flood, victim: Victim, intensity = FULL): Tally {
-  const tally: Tally = { accepted: 0, shed: 0, others: {} };
-  const onStatus = (status: number | string): void => {
-    const kind = classifyStatus(flood, status);
-    if (kind === undefined) tally.others[status] = (tally.others[status] ?? 0) + 1;
-    else tally[kind]++;
-  };
+  const tally: Tally = new Map([
+    ["accepted", 0],
+    ["shed", 0],
+  ]);
+  const onStatus = (status: number | string): void => count(tally, classifyStatus(flood, status) ?? status);
   const first = flood.request(victim, 0);
   const varies = Buffer.compare(first, flood.request(victim, 1)) !== 0;
   const bytes = first.length + (flood.protocol === "grpc" ? CALL_BYTES : 0);

@@ -1,4 +1,5 @@
 /** A flood of each route, gRPC method and DNS type of the service, and the tokens that make their requests expensive. */
+
 import { encode, streamEncode } from "dns-packet";
 import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
@@ -9,7 +10,8 @@ import { Code } from "#wire/proto/rpc-error.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
-import { createLargeToken, createToken, fetchDomain } from "../attacks.ts";
+import { encodeWatch, toMembersRange } from "../requests.ts";
+import { createLargeToken, createToken, fetchDomain } from "../service-attacks.ts";
 import { sendOk } from "../traffic.ts";
 import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable, PAGE } from "./flood.ts";
 
@@ -84,20 +86,16 @@ const ROUTES: HttpTable = [
   [`DELETE /${NO_TOKEN}`, { rejection: 404 }],
 ];
 
-const members = (token = "") => ({
-  key: Buffer.from(`/_etcd/registry/${token}/members/`),
-  rangeEnd: Buffer.from(`/_etcd/registry/${token}/members0`),
-});
 const empty = (): Uint8Array => Buffer.alloc(0);
 const DENIED = { request: empty, rejection: Code.permissionDenied };
 
 const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOpenEnded">>> = {
   [rpc.KV.Range.path]: {
-    request: ({ facts }) => rpc.encodeRangeRequest(rpc.newRangeRequest(members(facts["token"]))),
+    request: ({ facts }) => rpc.encodeRangeRequest(rpc.newRangeRequest(toMembersRange(facts["token"]))),
   },
   [rpc.KV.Put.path]: {
     request({ facts }, n) {
-      const key = Buffer.concat([members(facts["forGrpc"]).key, Buffer.from(String(n + 1))]);
+      const key = Buffer.concat([toMembersRange(facts["forGrpc"]).key, Buffer.from(String(n + 1))]);
       return rpc.encodePutRequest(
         rpc.newPutRequest({ key, value: Buffer.from(`m${n}=http://m${n}.test:2380`) }),
       );
@@ -108,10 +106,7 @@ const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOp
   [rpc.KV.Txn.path]: DENIED,
   [rpc.KV.Compact.path]: DENIED,
   [rpc.Watch.Watch.path]: {
-    request({ facts }) {
-      const createRequest = rpc.newWatchCreateRequest({ ...members(facts["token"]), startRevision: 1 });
-      return rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
-    },
+    request: ({ facts }) => encodeWatch({ ...toMembersRange(facts["token"]), startRevision: 1 }),
     isOpenEnded: true,
   },
   [rpc.Auth.Authenticate.path]: { request: empty, rejection: Code.failedPrecondition },
@@ -190,7 +185,7 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
 export async function fillService({ port }: Victim, maxSize: number): Promise<Facts> {
   for (let at = 0; at < TOKENS; at += 20)
     await Promise.all(Array.from({ length: 20 }, () => createToken(port, 3, `&${DECLARED}`)));
-  const token = await createLargeToken(port, 9, 32);
+  const token = await createLargeToken(port);
   const key = new TokenKey();
   const time = Date.now();
   const descriptor = JSON.stringify(

@@ -1,9 +1,12 @@
 /** The attacker's requests and connections. They never throw, and count their outcomes. */
+
 import { Agent, request } from "node:https";
-import { connect, isIPv6, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext } from "node:tls";
+import { isIPv6, type Socket } from "node:net";
+import { createSecureContext } from "node:tls";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
-import { FORM } from "../traffic.ts";
+import { FORM } from "#test/support/lab/rig/http.ts";
+import { count, type Tally } from "#test/support/lab/rig/measure.ts";
+import { openConnection } from "../traffic.ts";
 import { HOST, SERVICE_IPV6 } from "./addresses.ts";
 
 /** The cheapest key exchange, so that the attacker leaves the CPU to the service. */
@@ -16,10 +19,10 @@ export function getServiceAddress(from: string): string {
 
 export class AttackerClient {
   /** The number of each status and error code. */
-  readonly outcomes = new Map<string, number>();
+  readonly outcomes: Tally = new Map();
 
   count(outcome: string | number): void {
-    this.outcomes.set(String(outcome), (this.outcomes.get(String(outcome)) ?? 0) + 1);
+    count(this.outcomes, outcome);
   }
 
   /**
@@ -48,22 +51,13 @@ export class AttackerClient {
   /** Opens a connection to a plain port, or to port 443 with a protocol for TLS. Resolves when it has closed. */
   hold(from: string, to: number | "h2" | "http/1.1", use: (socket: Socket) => void): Promise<void> {
     const isPlain = typeof to === "number";
-    const raw = connect({ host: getServiceAddress(from), port: isPlain ? to : 443, localAddress: from });
-    return new Promise((resolve) => {
-      const start = (socket: Socket): void => {
-        this.count("connected");
-        use(socket.resume());
-      };
-      const onError = (error: NodeJS.ErrnoException): void => {
-        this.count(error.code ?? "error");
-        raw.destroy();
-      };
-      raw.on("error", onError).on("close", () => resolve());
-      raw.on("connect", () => {
-        if (isPlain) return start(raw);
-        const secure = connectTls({ ...TLS, socket: raw, ALPNProtocols: [to] }, () => start(secure));
-        secure.on("error", onError);
-      });
-    });
+    const address = { host: getServiceAddress(from), port: isPlain ? to : 443, localAddress: from };
+    const start = (socket: Socket): void => {
+      this.count("connected");
+      use(socket.resume());
+    };
+    const tls = isPlain ? undefined : { ...TLS, ALPNProtocols: [to] };
+    const connection = openConnection(address, tls, start, ({ code }) => this.count(code ?? "error"));
+    return new Promise((resolve) => void connection.on("close", () => resolve()));
   }
 }

@@ -5,8 +5,7 @@ import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
-import { CLIENT_ADDRESS, createBridge, Machine } from "#test/support/lab/machine.ts";
-import { openNamespace } from "#test/support/lab/namespace.ts";
+import { CLIENT_ADDRESS, Machine, openHub } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
@@ -42,28 +41,14 @@ export interface Site extends SiteOptions {
 export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOptions): Promise<Site> {
   const { ca, ...authority } = await makeAuthority(lab);
   const { cert, key } = await authority.issue("discovery", [`DNS:${HOST}`]);
-  const namespace = await openNamespace(lab, {
-    nameserver: CLIENT_ADDRESS,
-    hosts: [`${CLIENT_ADDRESS} ${HOST}`],
-  });
   const trust = ["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"].map((name) => `${name}=${ca}`);
+  const hub = await openHub(lab, trust, [`${CLIENT_ADDRESS} ${HOST}`]);
   const withNiceness = (niceness: number): Place => ({
-    wrap: (command, args) =>
-      namespace.wrap("env", [
-        "NO_PROXY=*",
-        "no_proxy=*",
-        ...trust,
-        "nice",
-        `-n${niceness}`,
-        command,
-        ...args,
-      ]),
+    wrap: (command, args) => hub.wrap("nice", [`-n${niceness}`, command, ...args]),
   });
   // A real service does not share its CPUs with its clients, so give it the highest priority here, and the attacker the
   // lowest.
-  const hub = withNiceness(0);
   const place = withNiceness(-10);
-  await createBridge(lab, hub);
   const attackerMachine = await plugInAttacker(lab, withNiceness(5));
 
   const flags = [

@@ -1,16 +1,19 @@
 /** `npm run soak -- --of public`: an attacker attacks a public service, and its users must hardly notice. */
+
 import { ok } from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as timer } from "node:timers/promises";
 import { inspect } from "node:util";
-import { must } from "#lib/assert.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type EtcdBinaries, etcd35, etcd36, requireBoth } from "#test/support/lab/binaries.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
+import { computeMedian, summarizeLatency } from "#test/support/lab/rig/measure.ts";
+import { runInLab } from "#test/support/lab/rig/run.ts";
+import { formatSeconds, pause, startEvery } from "#test/support/lab/rig/time.ts";
 import type { NetworkUse } from "#wire/discovery/admin-api.ts";
+import type { DelayLimits } from "../attack.ts";
+import { AttackRunner, listDelays } from "../runner.ts";
 import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
@@ -23,18 +26,15 @@ const BOOT_INTERVAL_MS = 10_000;
 const REPLACEMENT_INTERVAL_MS = 30_000;
 /** The control's users start this much later, so that their work falls between that of the other users. */
 const CONTROL_OFFSET_MS = 15_000;
-/** The peak is read this often, because it vanishes with a process that is killed. */
-const MEMORY_SAMPLE_MS = 250;
 const QUIET_MS_MAX = 60_000;
 /** How much longer than its base line a boot or a replacement may take. */
-const DELAY_MS_MAX = 2000;
+const LIMITS: DelayLimits = { medianRatio: 1, extraMedianMs: 2000, extraWorstMs: 2000 };
 /**
  * The largest part of the attacker's storage that may be left after the purge. A purge by size spares those of its
  * networks that hold as little as a real user.
  */
 const LEFT_PART_MAX = 0.05;
 
-type Print = (line: string) => void;
 /** The milliseconds that each boot and replacement took, by its kind. */
 type Times = Map<string, number[]>;
 
@@ -44,28 +44,16 @@ interface SoakOptions extends SiteOptions {
   readonly control: boolean;
 }
 
-/** Runs the soak, and returns the exit code. */
-export async function soakPublic(options: SoakOptions, logs: string, print: Print): Promise<number> {
+/** Returns whether the run has passed. */
+export function soakPublic(options: SoakOptions): Promise<boolean> {
   const needs = requireBoth(etcd35, fleetsNeed);
   if (needs.type === "missing") throw new UsageError(needs.reason);
   const [etcd] = needs.value;
-  const lab = new Lab();
-  const failures: string[] = [];
-  const fail = (failure: string): void => {
-    failures.push(failure);
-    print(`FAILED: ${failure}`);
-  };
-  try {
-    const soak = new PublicSoak(lab, await openSite(lab, etcd, options), etcd, print, fail);
+  return runInLab({}, async (lab) => {
+    const soak = new PublicSoak(lab, await openSite(lab, etcd, options), etcd);
     await soak.run(options, options.control ? await openControl(lab, etcd, options) : undefined);
-  } catch (error) {
-    fail(inspect(error));
-  } finally {
-    if (failures.length > 0) lab.saveOutputs(logs);
-    await lab.close();
-  }
-  print(failures.length === 0 ? "Passed." : `${failures.length} failures; whole logs: ${logs}`);
-  return failures.length === 0 ? 0 : 1;
+    console.log("Passed.");
+  });
 }
 
 /** Starts the control service, and returns its users. It has a lab of its own, because it uses the same names. */
@@ -80,60 +68,60 @@ class PublicSoak {
   readonly #site: Site;
   readonly #users: Users;
   readonly #bootstraps: readonly [Bootstrap, ...Bootstrap[]];
-  readonly #print: Print;
-  /** Records a failure. The run continues, so that it shows all of them. */
-  readonly #fail: Print;
   #peakStorageBytes = 0;
-  #peakMemoryBytes = 0;
+  #failures = 0;
 
-  constructor(lab: Lab, site: Site, etcd: EtcdBinaries, print: Print, fail: Print) {
+  constructor(lab: Lab, site: Site, etcd: EtcdBinaries) {
     this.#lab = lab;
     this.#site = site;
     this.#users = new Users(lab, site.hub, etcd);
     const v2 = { protocol: "v2", etcd } as const;
     this.#bootstraps = etcd36.type === "found" ? [v2, { protocol: "v3", etcd: etcd36.value }] : [v2];
-    this.#print = print;
-    this.#fail = fail;
   }
 
+  /** @throws Error if a check has failed. */
   async run(
     { minutes, store, storageLimit, memoryLimit }: SoakOptions,
     control: Users | undefined,
   ): Promise<void> {
     const memory = memoryLimit === 0 ? "no memory limit" : `a memory limit of ${memoryLimit} MiB`;
-    this.#print(
+    console.log(
       `The service has --store ${store}, --storage-limit ${storageLimit}, ${memory} and ${SERVICE_FILES_MAX} open files.`,
     );
-    if (etcd36.type === "missing") this.#print(`No member uses v3 discovery, because ${etcd36.reason}.`);
+    if (etcd36.type === "missing") console.log(`No member uses v3 discovery, because ${etcd36.reason}.`);
     for (const users of [this.#users, control]) {
       await users?.foundSignedCluster();
       // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.
       await users?.replaceMember();
     }
-    this.#print("The quiet phase has begun.");
+    console.log("The quiet phase has begun.");
     const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
 
-    const program = [join(import.meta.dirname, "send-tactics.ts")];
-    const attacker = this.#lab.start("attacker", process.execPath, program, {
-      place: this.#site.attackerMachine,
+    const { attackerMachine, service } = this.#site;
+    const runner = new AttackRunner(this.#lab, attackerMachine);
+    const { attacked, report, cpuShare, peakBytes } = await runner.run("tactics", [service], () => {
+      console.log("The attack has begun.");
+      return Promise.all([
+        this.#useService(this.#users, minutes * 60_000),
+        control && pause(CONTROL_OFFSET_MS).then(() => this.#useService(control, minutes * 60_000)),
+      ]);
     });
-    this.#print((await attacker.waitForOutput(/The attack has begun\./))[0]);
-    const mark = attacker.mark();
-    const sampler = setInterval(() => this.#sampleMemory(), MEMORY_SAMPLE_MS).unref();
-    const [attacked, controlled] = await Promise.all([
-      this.#useService(this.#users, minutes * 60_000),
-      control && sleep(CONTROL_OFFSET_MS).then(() => this.#useService(control, minutes * 60_000)),
-    ]);
-    const { code } = await attacker.stop();
-    clearInterval(sampler);
-    this.#print(attacker.output.slice(mark).trimEnd());
-    if (code !== 0) this.#fail("the attacker did not last until the end");
+    await runner.close();
+    console.log(`${report}\nIt used ${Math.round(100 * cpuShare)} % of a core.`);
 
-    this.#compare(quiet, attacked, controlled);
-    await this.#describeMemory();
-    if (!this.#site.service.running) return;
-    await this.#describeService();
-    await this.#cleanUp();
+    this.#compare(quiet, ...attacked);
+    await this.#describeMemory(peakBytes);
+    if (service.running) {
+      await this.#describeService();
+      await this.#cleanUp();
+    }
+    if (this.#failures > 0) throw new Error(`${this.#failures} of the checks above have failed`);
+  }
+
+  /** Records a failure. The run continues, so that it shows all of them. */
+  #fail(failure: string): void {
+    this.#failures++;
+    console.log(`FAILED: ${failure}`);
   }
 
   /** Boots clusters and replaces members, each at its own interval. */
@@ -147,7 +135,7 @@ class PublicSoak {
       try {
         const tookMs = await act();
         times.set(kind, [...(times.get(kind) ?? []), tookMs]);
-        this.#print(`  ${name} took ${formatSeconds(tookMs)}`);
+        console.log(`  ${name} took ${formatSeconds(tookMs)}`);
         return true;
       } catch (error) {
         this.#fail(`${name}: ${inspect(error)}`);
@@ -156,23 +144,25 @@ class PublicSoak {
     };
     const keepReplacing = async (): Promise<void> => {
       for (let dueMs = 0; dueMs < durationMs; dueMs += REPLACEMENT_INTERVAL_MS) {
-        await sleep(Math.max(0, dueMs - getElapsedMs()));
+        await pause(Math.max(0, dueMs - getElapsedMs()));
         if (!(await measure("replacement", () => users.replaceMember()))) return;
       }
     };
-    const tasks: Promise<unknown>[] = [keepReplacing()];
-    for (let round = 0; round * BOOT_INTERVAL_MS < durationMs; round++) {
+    // The timer must not keep this process alive after the service has ended.
+    const end = Promise.race([timer(durationMs, undefined, { ref: false }), this.#site.service.exited]);
+    const booting = startEvery<unknown>(BOOT_INTERVAL_MS, end, (round) => {
       const bootstrap = this.#bootstraps[round % this.#bootstraps.length] ?? this.#bootstraps[0];
-      tasks.push(measure(`${bootstrap.protocol} boot`, () => users.boot(bootstrap)));
-      await sleep(BOOT_INTERVAL_MS);
-      if (!this.#site.service.running) break;
-      if (!isControl) tasks.push(this.#sampleStorage());
-    }
-    await Promise.all(tasks);
+      const boot = measure(`${bootstrap.protocol} boot`, () => users.boot(bootstrap));
+      return isControl
+        ? boot
+        : Promise.all([boot, pause(BOOT_INTERVAL_MS).then(() => this.#sampleStorage())]);
+    });
+    await Promise.all([keepReplacing(), booting]);
     return times;
   }
 
   async #sampleStorage(): Promise<void> {
+    if (!this.#site.service.running) return;
     try {
       const use = await this.#site.readStorage();
       this.#peakStorageBytes = Math.max(this.#peakStorageBytes, use.limit_bytes - use.free_bytes);
@@ -186,47 +176,34 @@ class PublicSoak {
    * is one, its median and its worst time are the base lines. Otherwise the quiet phase's median is.
    */
   #compare(quiet: Times, attacked: Times, controlled: Times | undefined): void {
-    const summarize = (all: readonly number[]) => ({ median: getMedian(all), worst: Math.max(...all) });
     const describe = (all: readonly number[]): string =>
-      `median ${formatSeconds(getMedian(all))} and worst ${formatSeconds(Math.max(...all))} of ${all.length}`;
+      `median ${formatSeconds(computeMedian(all))} and worst ${formatSeconds(Math.max(...all))} of ${all.length}`;
     for (const [kind, times] of attacked) {
-      const quietMs = getMedian(quiet.get(kind) ?? []);
-      this.#print(`${kind}: quiet median ${formatSeconds(quietMs)}; under attack ${describe(times)}`);
+      const quietMs = computeMedian(quiet.get(kind) ?? []);
+      console.log(`${kind}: quiet median ${formatSeconds(quietMs)}; under attack ${describe(times)}`);
       const controlTimes = controlled?.get(kind);
-      if (controlTimes !== undefined) this.#print(`${kind} at the control: ${describe(controlTimes)}`);
-      const base = summarize(controlTimes ?? [quietMs]);
-      for (const figure of ["median", "worst"] as const) {
-        const delayMs = summarize(times)[figure] - base[figure];
-        if (delayMs > DELAY_MS_MAX)
-          this.#fail(`${kind}: the ${figure} time is ${formatSeconds(delayMs)} above its base line`);
-      }
-    }
-  }
-
-  #sampleMemory(): void {
-    const status = `/proc/${this.#site.service.pid}/status`;
-    try {
-      const peakKib = Number(/VmHWM:\s*(\d+)/.exec(readFileSync(status, "utf8"))?.[1] ?? 0);
-      this.#peakMemoryBytes = Math.max(this.#peakMemoryBytes, peakKib * 1024);
-    } catch {
-      // The service has ended, which `#describeMemory` reports.
+      if (controlTimes !== undefined) console.log(`${kind} at the control: ${describe(controlTimes)}`);
+      const base = summarizeLatency(controlTimes ?? [quietMs]);
+      for (const figure of listDelays(base, summarizeLatency(times), LIMITS))
+        this.#fail(
+          `${kind}: the ${figure} time is too far above its base line of ${formatSeconds(base[`${figure}Ms`])}`,
+        );
     }
   }
 
   /** The cgroup's own peak would say nothing, because it includes the page cache, which the kernel can reclaim. */
-  async #describeMemory(): Promise<void> {
+  async #describeMemory(peakBytes: number): Promise<void> {
     const { service, memoryLimit } = this.#site;
-    this.#sampleMemory();
     const isKilled = this.#site.wasKilled();
-    this.#print(
-      `The service's resident memory peaked at ${formatBinarySize(this.#peakMemoryBytes)}, and the kernel ${isKilled ? "killed" : "did not kill"} it.`,
+    console.log(
+      `The service's resident memory peaked at ${formatBinarySize(peakBytes)}, and the kernel ${isKilled ? "killed" : "did not kill"} it.`,
     );
     if (!service.running) {
       this.#fail(isKilled ? "the service ran out of memory" : `the service has ended\n${service.tail()}`);
       return;
     }
     const evictions = await this.#site.readMetric("quorate_memory_evictions_total");
-    this.#print(`It closed ${evictions} connections and streams to stay within its memory budget.`);
+    console.log(`It closed ${evictions} connections and streams to stay within its memory budget.`);
     if (evictions === 0 && memoryLimit > 0)
       this.#fail("the attack did not fill the memory budget; lower --memory-limit");
   }
@@ -234,7 +211,7 @@ class PublicSoak {
   async #describeService(): Promise<void> {
     const { output } = this.#site.service;
     const evictions = await this.#site.readMetric("quorate_storage_evictions_total");
-    this.#print(
+    console.log(
       `The service used up to ${formatBinarySize(this.#peakStorageBytes)} of storage, evicted ${evictions} times and logged ${formatBinarySize(output.length)}.`,
     );
     if (evictions === 0) this.#fail("the attack did not fill the registry; lower --storage-limit");
@@ -249,30 +226,19 @@ class PublicSoak {
     const sizeKib = Math.ceil((1.5 * Math.max(...realBytes)) / 1024);
     const purge = `token purge --larger-than ${sizeKib} --include-protected --yes`;
     const output = await this.#site.operate(...purge.split(" "));
-    this.#print(`quorate ${purge}\n  ${output.split("\n").at(-1)}`);
+    console.log(`quorate ${purge}\n  ${output.split("\n").at(-1)}`);
     await this.#users.checkTokens();
     await Promise.all([this.#users.boot(this.#bootstraps[0], unusedUrl), this.#users.replaceMember()]);
-    this.#print("The users' tokens and the signed cluster still work.");
+    console.log("The users' tokens and the signed cluster still work.");
 
     const beforeBytes = sumAttackerBytes(networks);
     const leftBytes = sumAttackerBytes((await this.#site.readStorage()).networks);
     const result = `The attacker held ${formatBinarySize(beforeBytes)}, and now holds ${formatBinarySize(leftBytes)}.`;
     ok(leftBytes <= LEFT_PART_MAX * beforeBytes, result);
-    this.#print(result);
+    console.log(result);
   }
 }
 
 function sumAttackerBytes(networks: readonly NetworkUse[]): number {
   return networks.reduce((sum, { network, bytes }) => sum + (isAttackerNetwork(network) ? bytes : 0), 0);
-}
-
-function getMedian(numbers: readonly number[]): number {
-  return must(
-    numbers.toSorted((a, b) => a - b)[(numbers.length - 1) >> 1],
-    () => "the quiet phase has failed",
-  );
-}
-
-function formatSeconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
 }

@@ -1,23 +1,24 @@
 /** The attacker's mix of traffic. Together, the rates come to more than its bandwidth. */
+
 import { randomBytes, randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { isIPv6, type Socket } from "node:net";
 import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
 import { must } from "#lib/assert.ts";
-import {
-  frame,
-  HELLO,
-  httpHeaders,
-  settings,
-  headers as toHeadersFrame,
-} from "#test/wire/grpc/support/frames.ts";
-import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { frame, HELLO } from "#test/wire/grpc/support/frames.ts";
+import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { buildSrvQuery, formatLargeMember } from "../attacks.ts";
-import { buildHttpRequest, EVENTS, PAGE } from "../floods/flood.ts";
+import { EVENTS, PAGE } from "../floods/flood.ts";
 import { createResponseReader } from "../floods/response-reader.ts";
-import { encodeGrpcCalls } from "../traffic.ts";
+import {
+  buildHttpRequest,
+  buildSrvQuery,
+  encodeGets,
+  encodeWatchCalls,
+  formatLargeMember,
+  NO_WINDOW,
+  toMembersRange,
+} from "../requests.ts";
 import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
 import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
 
@@ -90,29 +91,15 @@ function sendOnce(client: AttackerClient, to: 443 | "http/1.1", bytes: Buffer): 
   return client.hold(pickAddress(), to, (socket) => socket.write(bytes));
 }
 
-function watch(socket: Socket, token: string): void {
-  const folder = `/_etcd/registry/${token}/members`;
-  const createRequest = rpc.newWatchCreateRequest({
-    key: Buffer.from(`${folder}/`),
-    rangeEnd: Buffer.from(`${folder}0`),
-  });
-  const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
-  sendFrames(socket, encodeGrpcCalls(100, "Watch/Watch", request));
-}
-
-/** Encodes as many requests as one HTTP/2 connection may have open. */
-function encodeHttp2Requests(path: string): Buffer {
-  const list = httpHeaders("GET", path);
-  return Buffer.concat(Array.from({ length: 100 }, (_, at) => toHeadersFrame(2 * at + 1, list, true)));
-}
-
 /** Starts HTTP/2 with these frames, and keeps the connection open. */
-function sendFrames(socket: Socket, ...frames: readonly Buffer[]): void {
-  socket.write(Buffer.concat([HELLO, ...frames]));
-  // The service pings only a silent connection, so the frame arrives alone.
-  socket.on("data", (chunk: Buffer) => {
-    if (chunk.length === 17 && chunk[3] === FrameType.ping)
-      socket.write(frame(FrameType.ping, FrameFlag.ack, 0, chunk.subarray(9)));
+function holdHttp2(client: AttackerClient, ...frames: readonly Buffer[]): Promise<void> {
+  return client.hold(pickAddress(), "h2", (socket) => {
+    socket.write(Buffer.concat([HELLO, ...frames]));
+    // The service pings only a silent connection, so the frame arrives alone.
+    socket.on("data", (chunk: Buffer) => {
+      if (chunk.length === 17 && chunk[3] === FrameType.ping)
+        socket.write(frame(FrameType.ping, FrameFlag.ack, 0, chunk.subarray(9)));
+    });
   });
 }
 
@@ -259,10 +246,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "100 long polls over HTTP/2": {
       perSecond: 3,
       openMax: 200,
-      act: (client) =>
-        client.hold(pickAddress(), "h2", (socket) =>
-          sendFrames(socket, encodeHttp2Requests(`/${pick(idle)}?wait=true&recursive=true`)),
-        ),
+      act: (client) => holdHttp2(client, encodeGets(`/${pick(idle)}?wait=true&recursive=true`)),
     },
     "30 requests behind a long poll": {
       perSecond: 15,
@@ -283,10 +267,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "slow readers over HTTP/2": {
       perSecond: 0.5,
       openMax: 100,
-      act: (client) =>
-        client.hold(pickAddress(), "h2", (socket) =>
-          sendFrames(socket, settings([Setting.initialWindowSize, 0]), encodeHttp2Requests(`/${large}`)),
-        ),
+      act: (client) => holdHttp2(client, NO_WINDOW, encodeGets(`/${large}`)),
     },
     "unfinished handshakes": {
       perSecond: 30,
@@ -313,7 +294,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "connections with 100 watches": {
       perSecond: 10,
       openMax: 1100,
-      act: (client) => client.hold(pickAddress(), "h2", (socket) => watch(socket, pick(idle))),
+      act: (client) => holdHttp2(client, encodeWatchCalls(100, toMembersRange(pick(idle)))),
     },
     "DNS over TCP": {
       perSecond: 60,

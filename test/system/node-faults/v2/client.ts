@@ -1,7 +1,9 @@
 /** Clients of a cluster under faults. Each sends requests to changing members and records the outcomes. */
-import { Agent, request } from "node:http";
+
+import { Agent } from "node:http";
 import type { Recorder } from "#test/linearizability/recorder.ts";
 import type { Call, Outcome } from "#test/linearizability/register.ts";
+import { sendRequest } from "#test/support/lab/rig/http.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
 
@@ -14,11 +16,6 @@ const SHORT_TIMEOUT_MS = 1500;
 const LONG_TIMEOUT_CHANCE = 0.2;
 /** The longest pause between a client's calls. More calls would only slow down the check. */
 const THINK_MS = 12;
-
-interface HttpResponse {
-  readonly status: number;
-  readonly text: string;
-}
 
 interface Body {
   readonly errorCode?: number;
@@ -62,7 +59,7 @@ export class Client {
   async call(
     key: string,
     callFor: (seen: { value: string; index: number }) => Call,
-    url = this.#urls[this.#random.below(this.#urls.length)] ?? "",
+    url = this.#random.pick(this.#urls),
   ): Promise<Outcome | undefined> {
     const call = callFor(this.#seen.get(key) ?? { value: "nothing", index: 1 });
     const outcome = await this.#recorder.record(this.#name, key, call, () => this.#request(url, key, call));
@@ -92,35 +89,17 @@ export class Client {
   /** Sends a call to one member. Returns undefined if the request was never sent. */
   async #request(url: string, key: string, call: Call): Promise<Outcome | undefined> {
     const [method, query] = toRequest(call);
+    const timeoutMs = this.#random.chance(LONG_TIMEOUT_CHANCE) ? LONG_TIMEOUT_MS : SHORT_TIMEOUT_MS;
+    const options = { method, agent: this.#agent, signal: AbortSignal.timeout(timeoutMs) };
     try {
-      const { status, text } = await this.#send(method, `${url}/v2/keys${key}?${query.toString()}`);
+      const { status, body } = await sendRequest(`${url}/v2/keys${key}?${query.toString()}`, options);
       // A proposal that timed out or was dropped may still be applied.
       if (status >= 500) return { type: "unknown" };
-      return toOutcome(call, JSON.parse(text) as Body);
+      return toOutcome(call, JSON.parse(body) as Body);
     } catch (error) {
       const isUnsent = error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
       return isUnsent ? undefined : { type: "unknown" };
     }
-  }
-
-  #send(method: string, url: string): Promise<HttpResponse> {
-    const timeoutMs = this.#random.chance(LONG_TIMEOUT_CHANCE) ? LONG_TIMEOUT_MS : SHORT_TIMEOUT_MS;
-    return new Promise((resolve, reject) => {
-      const asked = request(
-        url,
-        { method, agent: this.#agent, signal: AbortSignal.timeout(timeoutMs) },
-        (answer) => {
-          let text = "";
-          answer.setEncoding("utf8");
-          answer.on("data", (chunk: string) => (text += chunk));
-          answer.on("end", () => resolve({ status: answer.statusCode ?? 0, text }));
-          answer.on("error", reject);
-          answer.on("close", () => reject(new Error("the connection ended within an answer")));
-        },
-      );
-      asked.on("error", reject);
-      asked.end();
-    });
   }
 }
 

@@ -4,8 +4,7 @@ import { checkHistory } from "#test/linearizability/history.ts";
 import { Recorder } from "#test/linearizability/recorder.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
-import { createSeededRandom } from "#test/support/random.ts";
-import { type FaultKind, Faults } from "../faults.ts";
+import type { FaultReport } from "../faults.ts";
 import { Client } from "./client.ts";
 
 export interface FaultRun {
@@ -18,13 +17,6 @@ export interface FaultRun {
   readonly keys: number;
 }
 
-export interface FaultReport {
-  readonly faults: ReadonlyMap<FaultKind, number>;
-  readonly operations: number;
-  /** The number of operations with an unknown outcome. */
-  readonly unheard: number;
-}
-
 /** Keys are replaced after this time, which keeps each checked history short. */
 const KEY_SECONDS = 10;
 
@@ -33,11 +25,13 @@ const POLL_MS = 100;
 
 /**
  * Runs the load and the faults, and checks the result.
+ * @param disturb Injects faults until the signal aborts.
  * @throws Error if the history is not linearizable, or the members' final trees differ.
  */
-export async function runFaults(
+export async function runV2Faults(
   cluster: Cluster,
   { seed, seconds, operationsMin = 0, clients, keys }: FaultRun,
+  disturb: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<FaultReport> {
   const recorder = new Recorder();
   const urls = cluster.members.map(({ clientUrl }) => clientUrl);
@@ -45,7 +39,6 @@ export async function runFaults(
     { length: clients },
     (_, at) => new Client(`s${seed}c${at}`, urls, recorder, seed * 1000 + at),
   );
-  const faults = new Faults(cluster, createSeededRandom(seed));
   const start = performance.now();
   const round = (): number => Math.floor((performance.now() - start) / (KEY_SECONDS * 1000));
   const ending = new AbortController();
@@ -56,7 +49,7 @@ export async function runFaults(
   try {
     const end = ending.signal;
     await Promise.all([
-      faults.run(end),
+      disturb(end),
       ...clientList.map(async (client) =>
         client.run((random) => `/faults/${seed}/${round()}-${random.below(keys)}`, end),
       ),
@@ -78,5 +71,5 @@ export async function runFaults(
   if (verdict.type !== "linearizable") throw new Error(verdict.text);
   await cluster.waitForSameTree();
   const unheard = recorder.history.filter(({ returned }) => returned === Infinity).length;
-  return { faults: faults.counts, operations: verdict.operations, unheard };
+  return { operations: verdict.operations, unheard };
 }

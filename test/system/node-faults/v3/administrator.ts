@@ -18,7 +18,7 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { sendAs } from "./calls.ts";
 import type { History } from "./client.ts";
-import type { MemberPicker } from "./members.ts";
+import type { Members } from "./members.ts";
 
 const REST_MS = 800;
 const AGAIN_MS = 20;
@@ -26,11 +26,11 @@ const AGAIN_MS = 20;
 export class Administrator {
   /** Auth is enabled once this has an entry. */
   readonly grants: Grant[] = [];
-  readonly #members: MemberPicker;
+  readonly #members: Members;
   readonly #random: Random;
   readonly #steps: Generator<Step, never, StepResult>;
 
-  constructor(members: MemberPicker, history: History, seed: number) {
+  constructor(members: Members, history: History, seed: number) {
     this.#members = members;
     this.#random = createSeededRandom(seed);
     this.#steps = administer(() => history.tick(), this.grants);
@@ -47,7 +47,7 @@ export class Administrator {
 
   async #send(request: RpcCall, signal: AbortSignal): Promise<StepResult> {
     while (!signal.aborted) {
-      const reply = await sendAs(this.#members.pick(this.#random), ROOT, request);
+      const reply = await sendAs(this.#random.pick(this.#members.all), ROOT, request);
       if (reply.type === "notDone") {
         await pause(AGAIN_MS);
         continue;

@@ -7,7 +7,7 @@ import type { Call } from "#test/linearizability/v3/keyspace.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { sendAs, toOutcome, toRequest } from "./calls.ts";
-import type { MemberPicker } from "./members.ts";
+import type { Members } from "./members.ts";
 
 /** The longest pause between a client's calls. */
 const THINK_MS = 12;
@@ -37,14 +37,14 @@ interface CallOptions {
 
 export class Client {
   readonly #name: string;
-  readonly #members: MemberPicker;
+  readonly #members: Members;
   readonly #history: History;
   readonly #random: Random;
   /** The last observed state of each key. */
   readonly #seen = new Map<string, number>();
   #numbers = 0;
 
-  constructor(name: string, members: MemberPicker, history: History, seed: number) {
+  constructor(name: string, members: Members, history: History, seed: number) {
     this.#name = name;
     this.#members = members;
     this.#history = history;
@@ -84,7 +84,7 @@ export class Client {
     const isSerializable = isRead(call) && mayBeSerializable;
     const called = this.#history.tick();
     const request = toRequest(call, isSerializable, lease);
-    const member = this.#members.pick(this.#random);
+    const member = this.#random.pick(this.#members.all);
     const reply = await sendAs(member, user, request);
     if (user === GUEST && reply.type === "refused" && reply.code === PERMISSION_DENIED) {
       this.#history.denials.push({ called, returned: this.#history.tick() });

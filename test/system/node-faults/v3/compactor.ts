@@ -6,7 +6,7 @@ import { pause } from "#test/support/lab/rig/time.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { sendAs } from "./calls.ts";
-import type { MemberPicker } from "./members.ts";
+import type { Members } from "./members.ts";
 import type { Watcher } from "./watcher.ts";
 
 /** The longest pause between compactions. */
@@ -15,7 +15,7 @@ const PAUSE_MS = 800;
 export class Compactor {
   /** An upper bound on the compacted revision. */
   last = 0;
-  readonly #members: MemberPicker;
+  readonly #members: Members;
   readonly #recorder: Watcher;
   readonly #random: Random;
   readonly #hasEtcd: boolean;
@@ -26,7 +26,7 @@ export class Compactor {
    * @param hasEtcd Whether some members are etcd. Version 3.4 loses deletions at the exact revision of a compaction,
    *   yet accepts a watch from there.
    */
-  constructor(members: MemberPicker, recorder: Watcher, seed: number, hasEtcd: boolean) {
+  constructor(members: Members, recorder: Watcher, seed: number, hasEtcd: boolean) {
     this.#members = members;
     this.#recorder = recorder;
     this.#random = createSeededRandom(seed);
@@ -53,7 +53,7 @@ export class Compactor {
       this.last = revision;
       const request = buildCall("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
       // A lagging member may not have the revision yet. The next compaction covers it.
-      await sendAs(this.#members.pick(this.#random), ROOT, request);
+      await sendAs(this.#random.pick(this.#members.all), ROOT, request);
     }
   }
 }

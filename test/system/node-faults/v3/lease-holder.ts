@@ -13,7 +13,7 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { sendAs } from "./calls.ts";
 import type { Client } from "./client.ts";
-import type { MemberPicker } from "./members.ts";
+import type { Members } from "./members.ts";
 
 export const LEASED = "lease/";
 const TTL_SECONDS = 3;
@@ -32,12 +32,12 @@ export interface HeldLease {
 export class LeaseHolder {
   readonly heldLeases: HeldLease[] = [];
   readonly #client: Client;
-  readonly #members: MemberPicker;
+  readonly #members: Members;
   readonly #random: Random;
   readonly #firstId: bigint;
   #term = 0;
 
-  constructor(client: Client, members: MemberPicker, seed: number) {
+  constructor(client: Client, members: Members, seed: number) {
     this.#client = client;
     this.#members = members;
     this.#random = createSeededRandom(seed);
@@ -50,7 +50,7 @@ export class LeaseHolder {
       const asked = performance.now();
       const grant = newLeaseGrantRequest({ id, ttl: TTL_SECONDS });
       const request = buildCall("leaseGrant", encodeLeaseGrantRequest, grant);
-      const granted = await sendAs(this.#members.pick(this.#random), ROOT, request);
+      const granted = await sendAs(this.#random.pick(this.#members.all), ROOT, request);
       if (granted.type !== "answered") {
         await pause(RETRY_MS);
         continue;
@@ -67,7 +67,7 @@ export class LeaseHolder {
       for (let left = this.#random.below(8); left > 0 && !signal.aborted; left--) {
         await pause(RENEW_MS, signal);
         const renewed = performance.now();
-        const ttl = await this.#members.pick(this.#random).keepAlive(id, ROOT);
+        const ttl = await this.#random.pick(this.#members.all).keepAlive(id, ROOT);
         if (ttl === 0) break;
         if (ttl !== undefined) heldLease.promised = Math.max(heldLease.promised, renewed + ttl * 1000);
       }

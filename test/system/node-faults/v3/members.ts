@@ -3,18 +3,13 @@
 import { isQuorate } from "#test/interop/v3/differential/batch-flags.ts";
 import { Server } from "#test/interop/v3/differential/server.ts";
 import type { ClusterMember } from "#test/support/lab/cluster.ts";
-import type { Random } from "#test/support/random.ts";
-
-export interface MemberPicker {
-  pick(random: Random): Server;
-}
 
 export interface MemberList {
   readonly members: readonly Pick<ClusterMember, "clientUrl" | "kind">[];
   afterRestart?: (() => Promise<void>) | undefined;
 }
 
-export class Members implements MemberPicker {
+export class Members {
   readonly #cluster: MemberList;
   readonly #servers = new Map<string, Server>();
 
@@ -30,13 +25,6 @@ export class Members implements MemberPicker {
   get nodes(): readonly Server[] {
     const nodes = this.#cluster.members.filter(({ kind }) => isQuorate(kind));
     return nodes.map(({ clientUrl }) => this.#getServer(clientUrl));
-  }
-
-  pick(random: Random): Server {
-    const { all } = this;
-    const one = all[random.below(all.length)];
-    if (one === undefined) throw new Error("an empty cluster");
-    return one;
   }
 
   close(): void {

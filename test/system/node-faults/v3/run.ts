@@ -20,6 +20,7 @@ import {
   type HashKVResponse,
   newRangeRequest,
 } from "#wire/proto/gen/rpc.ts";
+import type { FaultReport } from "../faults.ts";
 import { Administrator } from "./administrator.ts";
 import { sendAs } from "./calls.ts";
 import { Client, History } from "./client.ts";
@@ -31,12 +32,6 @@ import { Watcher } from "./watcher.ts";
 export interface FaultRun {
   readonly seed: number;
   readonly clients: number;
-}
-
-export interface FaultReport {
-  readonly operations: number;
-  /** The number of operations with an unknown outcome. */
-  readonly unheard: number;
 }
 
 const WATCHED = ["", ...FOLDERS, LEASED];
@@ -52,7 +47,7 @@ export const OPERATIONS_MIN = 100;
 export async function runV3Faults(
   cluster: MemberList,
   run: FaultRun,
-  disturb: () => Promise<void>,
+  disturb: () => Promise<unknown>,
 ): Promise<FaultReport> {
   const load = new Load(cluster, run);
   cluster.afterRestart = () => load.compareHashes();
@@ -106,7 +101,7 @@ class Load {
     this.#compactor = new Compactor(members, this.#recorder, seed, this.#hasEtcd);
   }
 
-  async during(disturb: () => Promise<void>): Promise<void> {
+  async during(disturb: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#end;
     const administration = this.#administrator.run(signal);
     const isOn = (): Promise<true | undefined> =>

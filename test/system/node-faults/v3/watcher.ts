@@ -12,7 +12,7 @@ import { pause } from "#test/support/lab/rig/time.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
 import { EventType } from "#wire/proto/gen/kv.ts";
 import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
-import type { MemberPicker } from "./members.ts";
+import type { Members } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */
 const STAY_MS = 4000;
@@ -40,7 +40,7 @@ export class Watcher {
   readonly prefix: string;
   /** Compaction notices: the watcher needed `next`, but everything before `revision` was gone. */
   readonly gaps: { readonly next: number; readonly revision: number }[] = [];
-  readonly #members: MemberPicker;
+  readonly #members: Members;
   readonly #random: Random;
   readonly #end = new AbortController();
   readonly #sleeps: boolean;
@@ -49,7 +49,7 @@ export class Watcher {
   #next = 1;
 
   /** @param sleeps Whether the watcher pauses occasionally, like a suspended machine. */
-  constructor(name: string, members: MemberPicker, prefix: string, seed: number, sleeps: boolean) {
+  constructor(name: string, members: Members, prefix: string, seed: number, sleeps: boolean) {
     this.name = name;
     this.#members = members;
     this.prefix = prefix;
@@ -105,7 +105,7 @@ export class Watcher {
   }
 
   async #listen(stayMs: number): Promise<void> {
-    const member = this.#members.pick(this.#random);
+    const member = this.#random.pick(this.#members.all);
     const watches = member.watch(WRITER);
     const rangeEnd = this.prefix === "" ? "\0" : getRangeEnd(this.prefix);
     const create = {

@@ -10,9 +10,9 @@ import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
-import { formatSeconds, WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
+import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { pause } from "#test/support/lab/rig/time.ts";
+import { formatSeconds, pause } from "#test/support/lab/rig/time.ts";
 import { checkContents, DUMP } from "./check-contents.ts";
 import { BUCKET_FAULTS, type BucketFault, type FailingBucket, startFailingBucket } from "./failing-bucket.ts";
 import { HEALING_MS, type MachineImage, ScalingGroup, STATUS_PORT } from "./scaling-group.ts";
@@ -25,7 +25,6 @@ export interface UpkeepOptions {
   readonly minutes: number;
   /** Chooses the broken image and the bucket's fault of the first round. */
   readonly seed: number;
-  readonly print: (line: string) => void;
 }
 
 type SoakEvent = readonly [name: string, act: () => Promise<unknown>];
@@ -67,7 +66,7 @@ export class UpkeepSoak {
     this.#fleet = fleet;
     this.#bucket = bucket;
     this.#group = new ScalingGroup(lab, fleet, { kind: options.kind });
-    this.#recorder = new WriteRecorder(lab, fleet, options.print);
+    this.#recorder = new WriteRecorder(lab, fleet, console.log);
   }
 
   static async open(lab: Lab, options: UpkeepOptions): Promise<UpkeepSoak> {
@@ -92,7 +91,7 @@ export class UpkeepSoak {
 
   /** @throws Error if the cluster needs help, loses a write, or has a backup that does not restore. */
   async run(): Promise<void> {
-    const { minutes, print } = this.#options;
+    const { minutes } = this.#options;
     await this.#group.start();
     await this.#recorder.startWriting(WRITE_PAUSE_MS, VALUE_BYTES);
     const startMs = Date.now();
@@ -107,7 +106,7 @@ export class UpkeepSoak {
     // Running machines would delete old backups between the listing and the drill.
     await this.#group.stop();
     const listed = await this.#drillAll();
-    print(this.#summarize(elapsedMs, listed));
+    console.log(this.#summarize(elapsedMs, listed));
     if (this.#group.countLogged(LOGGED.defragmentations) === 0) throw new Error("no member was defragmented");
     if (roundsMin === ROUNDS_FOR_ALL && this.#writtenBytes < OVERRUN_MIN * QUOTA_BYTES)
       throw new Error(
