@@ -27,7 +27,7 @@ const hasPython = statSync(PYTHON, { throwIfNoEntry: false }) !== undefined;
 test.each([
   ["empty", Buffer.alloc(0)],
   ["all zeros", Buffer.alloc(10_000)],
-  ["a log", readFileSync(join(import.meta.dirname, "wal.test.ts"))],
+  ["a log", readFileSync(import.meta.filename)],
 ])("locking a segment that is %s leaves it unchanged, and can be repeated", (_, bytes) => {
   const path = join(all, "one.wal");
   writeFileSync(path, bytes);
