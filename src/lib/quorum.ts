@@ -1,4 +1,4 @@
-/** What a majority is (Raft paper §5.2). Pure. */
+/** The definition of a majority (Raft paper §5.2). Pure. */
 
 /** Returns how many of these voters are a majority. Without any voters that is 1, so nobody has a majority. */
 export function getQuorum(voters: number): number {

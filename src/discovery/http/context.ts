@@ -1,4 +1,4 @@
-/** What every route works with: the service's dependencies, and the types for a request's context in hono. */
+/** The service's dependencies and hono's request context, which every route uses. */
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
 import type { HostPort } from "#lib/host-port.ts";

@@ -9,7 +9,7 @@ const HEADINGS = ["NAME", "ROLE", "TERM", "INDEX", "LAG", "ADDRESS"] as const;
 /** These columns are right-aligned. */
 const NUMBERS: ReadonlySet<string> = new Set(["TERM", "INDEX", "LAG"]);
 
-/** What `quorate status` says about a local cluster that has no agents to ask. */
+/** The result of `quorate status` for a local cluster that has no agents to ask. */
 export interface LocalVerdict {
   readonly state: "healthy" | "degraded" | "forming" | "down";
   readonly statuses: readonly ProcessStatus[];

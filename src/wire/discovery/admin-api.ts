@@ -19,7 +19,7 @@ export interface TokenSummary
   readonly reported_at?: TimeText | undefined;
   /** The reason why the cluster does not form, or is not healthy. */
   readonly problem?: string | undefined;
-  /** What to do about the problem. It is absent if the service knows no remedy. */
+  /** The next step for the operator. It is absent if the service knows no remedy. */
   readonly advice?: string | undefined;
 }
 

@@ -80,7 +80,7 @@ export interface StatusAnnouncement {
   readonly peer_urls: readonly string[];
   /** Port of the machine's agent. */
   readonly agent_port?: number | undefined;
-  /** What the machine announces. Examples are `waiting`, `no-quorum` and `split`. */
+  /** The kind of announcement, such as `waiting`, `no-quorum` or `split`. */
   readonly kind: string;
   /** The machine's explanation; untrusted, so escape it before you display it. */
   readonly reason: string;

@@ -14,7 +14,7 @@ export type AttackOrder = { readonly name: string; readonly victim: Victim } | "
 export interface AttackResult {
   /** The responses to a flood. */
   readonly tally?: Tally;
-  /** What the tactics have sent and got. */
+  /** A summary of the tactics' requests and responses. */
   readonly report?: string;
   /** The attacker's own CPU time, as a share of one core. */
   readonly cpuShare: number;

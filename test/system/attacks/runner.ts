@@ -9,7 +9,7 @@ import type { DelayLimits } from "./attack.ts";
 import type { Attacker, AttackOrder, AttackResult } from "./attacker.ts";
 
 export interface AttackRun<T> extends AttackResult {
-  /** What the users have measured during the attack. */
+  /** The users' measurements during the attack. */
   readonly attacked: T;
   /** The peak resident memory of the victim's largest process during the attack. */
   readonly peakBytes: number;

@@ -25,7 +25,7 @@ export function summarizeLatency(timesMs: readonly number[]): Latency {
   return { medianMs: computeMedian(timesMs), worstMs: timesMs.reduce((a, b) => Math.max(a, b)) };
 }
 
-/** Of two middle values, this returns the lower one. */
+/** With an even number of values, it returns the lower of the two in the middle. */
 export function computeMedian(values: readonly number[]): number {
   const median = values.toSorted((a, b) => a - b)[(values.length - 1) >> 1];
   if (median === undefined) throw new Error("nothing was measured, so there is no median");
