@@ -65,7 +65,8 @@ function followFailureAdvice(host: Host): void {
   host.advice = "";
   const [, minor] = /install etcd (3\.\d)/.exec(advice) ?? [];
   if (minor !== undefined) host.version = `${minor}.30`;
-  if (!advice.includes("set --rejoin") || flags.rejoin) return;
+  // The flag may be set already, because the agent only reads it at its start.
+  if (!advice.includes("set --rejoin")) return;
   flags.rejoin = true;
   host.agent?.stop.abort();
 }

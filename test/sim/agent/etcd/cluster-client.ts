@@ -256,8 +256,11 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
     const known = this.#surveyTruth?.entry.members.map(({ peerUrls }) => peerUrls[0]) ?? [];
     for (const url of [...known, ...this.#location.peerUrls, ...listed]) {
       for (const { peerUrls } of reach(url)?.data.applied.members ?? []) {
-        const leader = reach(peerUrls[0])?.leader;
-        if (leader?.confirm()) return leader;
+        const member = reach(peerUrls[0]);
+        if (member?.leader === undefined) continue;
+        const { leader, id, data } = member;
+        // A member that is cut off still names its last leader for a moment, but cannot forward a request to it.
+        if (leader.confirm() && data.cluster.heardAtMs.get(id) === world.time.now) return leader;
       }
     }
     return undefined;
