@@ -190,7 +190,7 @@ export async function runCli(
       return found === undefined ? 1 : 0;
     }
     checkCommandNotRemoved(`quorate ${name}`);
-    checkSpelling([name, ...rest]);
+    checkSpelling([name, ...rest], process.env);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).createUnknownCommandError(

@@ -84,6 +84,7 @@ test.for([
   ["backup --now --discovery JOIN_URL", "quorate backup now"],
   ["backup -list", "quorate backup list"],
   ["backup --list --from=backups", "quorate backup list|fetch [FILE] --backup-from"],
+  ["backup snapshot.db --from backups", "quorate backup list|fetch [FILE] --backup-from"],
   ["backup now --discovery JOIN_URL", "quorate backup now --join-url"],
   ["registry backup --from backups", "quorate registry backup --backup-from"],
   ["up --data-dir x --kill leader", "quorate up kill NAME"],
@@ -109,6 +110,26 @@ test.for([
   expect(stderr).not.toContain(KEY.reveal());
 });
 
+test.for([
+  ["ctl get a", "ETCDCTL_DISCOVERY_URL", "ETCDCTL_DISCOVERY"],
+  ["new", "QUORATE_CACERT", "QUORATE_DISCOVERY_CACERT"],
+  ["token list", "QUORATE_KEY", "QUORATE_DISCOVERY_KEY"],
+  ["discover", "QUORATE_TOKEN_URL", "QUORATE_DISCOVERY"],
+] as const)("quorate %s fails with %s, and names %s", async ([line, old, current]) => {
+  vi.stubEnv(old, "x");
+  expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(`use ${current},`) });
+});
+
+test.for([
+  ["resize JOIN_URL 5", "put the join URL in QUORATE_JOIN_URL"],
+  ["up --data-dir x kill leader", "put it before the flags"],
+  ["backup list --backup-from x --machine 127.0.0.1:1", "cannot be used together"],
+] as const)("quorate %s says: %s", async ([line, advice]) => {
+  const { code, stderr } = await run(line);
+  expect({ code, stderr }).toEqual({ code: 2, stderr: expect.stringContaining(advice) });
+  expect(stderr).not.toContain(KEY.reveal());
+});
+
 test("join rejects a join URL together with a discovery URL", async () => {
   expect((await run("join --join-url JOIN_URL --discovery OPEN_URL -- true")).stderr).toContain(
     "cannot be used together",
@@ -121,6 +142,7 @@ test("--backup-from defaults to QUORATE_BACKUP_TO, unless that switches backups 
   for (const line of ["backup list", "backup fetch /nonexistent/a.db"])
     expect((await run(line)).stderr).toContain(`${import.meta.dirname} has no backup of this cluster`);
   expect((await run("backup list --backup-from= --machine 127.0.0.1:1")).stderr).toContain("127.0.0.1:1");
+  expect((await run("backup list --machine 127.0.0.1:1")).stderr).toContain("127.0.0.1:1");
   vi.stubEnv("QUORATE_BACKUP_TO", "none");
   expect((await run("backup fetch a.db")).stderr).toContain("--backup-from is missing");
 });

@@ -55,14 +55,19 @@ Usage: quorate backup list [--backup-from DIR|S3URL] [FLAGS]
 
 With --backup-from or QUORATE_BACKUP_TO, the command reads that directory or bucket directly, so it
 works without the cluster and the discovery service. Otherwise, it asks the cluster's machines which
-backups they have. To ask the machines although the variable is set, add --backup-from "".
+backups they have. To ask the machines although the variable is set, add --machine or --backup-from "".
 `,
   examples: [
     "# List a cluster's backups\nquorate backup list",
     "# List them although no machine is left\nquorate backup list --backup-from s3://backups/etcd",
   ],
-  async run(values) {
-    if (values.backupFrom === "") return print(await queryMachines(values, "list"));
+  async run(values, _args, { typed }) {
+    const namesMachine = typed.has("machine") || typed.has("data-dir");
+    if (namesMachine && typed.has("backup-from") && values.backupFrom !== "")
+      throw new UsageError("--backup-from cannot be used together with --machine or --data-dir", {
+        advice: "either read the destination directly, or ask the machines",
+      });
+    if (namesMachine || values.backupFrom === "") return print(await queryMachines(values, "list"));
     return print(await readBackups(describeKind(values), values));
   },
 });

@@ -4,15 +4,19 @@ import { type CommandEntry, type CommandGroup, listExamples } from "#tools/ctl/c
 import { CTL_ROOT } from "#tools/ctl/commands.ts";
 import { runCtl } from "#tools/ctl/ctl.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { type Command, printHelp } from "../support/command.ts";
+import { type Command, hideCommandLine, printHelp } from "../support/command.ts";
 import { formatManual, type Manual } from "../support/manual.ts";
 
 const GLOBAL = { "Global flags": withVariablePrefix("ETCDCTL_", GLOBAL_FLAGS) };
 
 export const ctl: Command = {
   ...(await buildManual("quorate ctl", CTL_ROOT)),
-  run: (argv) =>
-    runCtl(argv, process.env, async (name, entry) => printHelp(formatManual(await buildManual(name, entry)))),
+  run(argv) {
+    hideCommandLine();
+    return runCtl(argv, process.env, async (name, entry) =>
+      printHelp(formatManual(await buildManual(name, entry))),
+    );
+  },
 };
 
 async function buildManual(name: string, entry: CommandEntry | CommandGroup): Promise<Manual> {

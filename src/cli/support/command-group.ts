@@ -44,9 +44,12 @@ export function withSubcommands(main: Command, entries: Readonly<Record<string, 
       const [first = "", ...rest] = argv;
       const entry = Object.hasOwn(entries, first) ? entries[first] : undefined;
       if (entry !== undefined) return entry.run(rest, warnings);
-      return parseFlags(main.flags, argv, {}).help
-        ? printHelp(formatManual(manual))
-        : main.run(argv, warnings);
+      const { help, rest: args } = parseFlags(main.flags, argv, {});
+      if (help) return printHelp(formatManual(manual));
+      const misplaced = args.find((word) => Object.hasOwn(entries, word));
+      if (misplaced !== undefined)
+        throw new UsageError(`unexpected argument "${misplaced}"`, { advice: "put it before the flags" });
+      return main.run(argv, warnings);
     },
   };
 }

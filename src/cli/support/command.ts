@@ -4,7 +4,7 @@ import { fstatSync, fsyncSync } from "node:fs";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { FlagGroups } from "#lib/flags/flags.ts";
 import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
-import { hideArguments } from "#lib/hide-secrets.ts";
+import { hasJoinSecret, hideArguments } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { formatManual, type Manual } from "./manual.ts";
@@ -51,7 +51,9 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
       hideCommandLine();
       const { values, rest, afterDashes = [] } = parsed;
       const args = wrapsProgram ? rest.slice(0, rest.length - afterDashes.length) : rest;
-      checkNoArguments(args.slice(argumentsMax));
+      // A misplaced join URL has pushed the other arguments aside, so it is the one to complain about.
+      if (args.length > argumentsMax)
+        checkNoArguments([...args.filter(hasJoinSecret), ...args.slice(argumentsMax)]);
       for (const warning of warnings) printNote(`warning: ${warning}`);
       return run(values, args, parsed);
     },
@@ -62,7 +64,7 @@ export function defineCommand<G extends FlagGroups>(definition: CommandDefinitio
  * Replaces the process title if the arguments hold a secret. Every user of the machine can read them with `ps`, and
  * some commands run for years.
  */
-function hideCommandLine(): void {
+export function hideCommandLine(): void {
   const { argv } = process;
   if (hideArguments(argv).some((word, at) => word !== argv[at])) process.title = `quorate ${argv[2]}`;
 }

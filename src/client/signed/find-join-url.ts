@@ -6,6 +6,9 @@ import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE, PREVIOUS_JOIN_URL_VARIABLE } from "
 import { requireJoinUrl } from "./join-url.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
+/** The member.env of an older machine may have its join URL in this variable. */
+const OLD_VARIABLE = "QUORATE_DISCOVERY";
+
 /** An empty value means that the flag is not set. */
 export interface JoinUrlFlags {
   readonly joinUrl?: string | undefined;
@@ -43,7 +46,9 @@ export function findPreviousJoinUrl(
 }
 
 function findGiven({ joinUrl, secretFile }: JoinUrlFlags, environment: Environment): string | undefined {
-  if (joinUrl) return joinUrl;
+  // The flag's parser also reads this variable, which must not send a command with `--secret-file` to another cluster.
+  const isInherited = joinUrl === environment[OLD_VARIABLE];
+  if (joinUrl && !(isInherited && secretFile)) return joinUrl;
   if (!secretFile) return environment[JOIN_URL_VARIABLE] || environment["ETCD_DISCOVERY"] || undefined;
   const text = readSecretFile(secretFile);
   // Validate the text here. The wrong file may hold some other secret, which a caller would quote in its error about an
@@ -53,7 +58,7 @@ function findGiven({ joinUrl, secretFile }: JoinUrlFlags, environment: Environme
 }
 
 function findInUnit(unit: Environment): string | undefined {
-  return findGiven({ joinUrl: unit["QUORATE_DISCOVERY"], secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
+  return unit[OLD_VARIABLE] || findGiven({ secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
 }
 
 function readUnit(environment: Environment, unitFile: string): Environment {

@@ -29,6 +29,12 @@ test("the flag beats the file, which beats the variables, which beat the package
   expect(findJoinUrl({}, {}, `${unit}.missing`)).toBeUndefined();
 });
 
+test("the file beats QUORATE_DISCOVERY, which the parser has put into the flag", () => {
+  const secretFile = writeFile(JOIN_URL);
+  expect(findJoinUrl({ joinUrl: "old", secretFile }, { QUORATE_DISCOVERY: "old" })).toBe(JOIN_URL);
+  expect(findJoinUrl({ joinUrl: "old" }, { QUORATE_DISCOVERY: "old", QUORATE_JOIN_URL: "new" })).toBe("old");
+});
+
 test("an empty QUORATE_JOIN_URL hides the packaged unit", () => {
   const unit = writeFile(UNIT);
   expect(findJoinUrl({}, { QUORATE_JOIN_URL: "" }, unit)).toBeUndefined();
