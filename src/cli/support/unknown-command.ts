@@ -30,7 +30,8 @@ const POINTERS: ReadonlyMap<string, string> = new Map([
 
 export function createUnknownCommandError(word: string, known: readonly string[]): UsageError {
   const pointer = Object.hasOwn(CTL_COMMANDS, word) ? `use \`quorate ctl ${word}\`` : POINTERS.get(word);
-  const hint = pointer ?? suggestName("", word, known);
+  // A misplaced flag is no misspelt command, although `--size` is close to `resize`.
+  const hint = pointer ?? (word.startsWith("-") ? undefined : suggestName("", word, known));
   return new UsageError(`unknown command ${JSON.stringify(word)}`, {
     advice: hint ?? "`quorate --help` lists the commands",
   });

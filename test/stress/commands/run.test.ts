@@ -51,8 +51,9 @@ test.each(["nonsense", "constructor", "__proto__", "--size", "-x"])(
 // no flags.
 test.each([
   ...Object.keys(CLI_COMMANDS).filter(
-    (name) => !["ctl", "pki", "registry", "token", "docs", "completion"].includes(name),
+    (name) => !["backup", "ctl", "pki", "registry", "token", "docs", "completion"].includes(name),
   ),
+  "backup fetch",
   "registry copy",
   "token list",
 ])("%s --help lists its flags, and an unknown flag is rejected in one line", async (name) => {
@@ -68,8 +69,8 @@ test.each([
   expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
   // Doctor takes any argument as something to diagnose: see test/tools/doctor/subject.test.ts.
   if (name === "doctor") return;
-  // Backup takes one argument, the file to write, so only a second one is unexpected.
-  if (name === "backup") words.push("copy.db");
+  // These commands take one argument, so only a second one is unexpected.
+  if (name === "backup fetch" || name === "resize") words.push("5");
   const argument = await runHere([...words, "argument"]);
   expect(argument.stderr).toBe(
     'quorate: unexpected argument "argument"; flags begin with --, and a value with spaces needs quotes\n',
