@@ -54,7 +54,10 @@ async function explainStep(
       return { type: "start", lines: ["start with the data that a recovery has built"] };
     case "run": {
       const warnings = asksVersion && data !== undefined ? await checkStartWithData(local, data, signal) : [];
-      const lines = [`start with the data in ${data?.path}`, ...warnings.map((text) => `warning: ${text}`)];
+      const lines = [
+        `start with the data in ${data?.path}`,
+        ...warnings.map((each) => `warning: ${formatProblem(each)}`),
+      ];
       return { type: "start", lines };
     }
     case "freeze":

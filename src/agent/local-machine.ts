@@ -1,11 +1,17 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
 
-import { isExpectedError } from "#lib/errors.ts";
+import { formatProblem, isExpectedError, type Problem } from "#lib/errors.ts";
 import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
 import { MachineBackups } from "./backup/machine-backups.ts";
 import type { AskAgent, Machine, MemberProcess } from "./machine.ts";
 import type { InspectionQuery } from "./rules/agent-api.ts";
-import { countUnpromoted, rememberMember, toDataStatus } from "./rules/agent-state.ts";
+import {
+  abortAfterRestart,
+  countUnpromoted,
+  EMPTY_STATE,
+  rememberMember,
+  toDataStatus,
+} from "./rules/agent-state.ts";
 import { listAgentAddresses, toContact } from "./rules/contact.ts";
 import { isReplaced } from "./rules/lineage.ts";
 import {
@@ -20,6 +26,7 @@ import {
   type MachineFault,
   type MachineStatus,
   type MemberStatus,
+  type StartWarning,
   type StoredData,
 } from "./rules/machine-status.ts";
 import { MemberFailures } from "./rules/member-failures.ts";
@@ -46,11 +53,15 @@ export class LocalMachine implements AgentContext {
   isQuotaLifted = false;
   /** The supervisor sets this for each start of the member. */
   restartMember: () => void = () => undefined;
+  /** The other machines see both values as "stopping". While it is `checking`, this machine may still back off. */
+  restart: "checking" | "stopping" | undefined;
   isSavingBackup = false;
   programVersion: MachineStatus["programVersion"];
   introducedUrls: AgentContext["introducedUrls"];
   readonly #signal: AbortSignal;
   readonly #faults = new Map<MachineFault["kind"], MachineFault>();
+  #restarts = 0;
+  #warnings: readonly StartWarning[] = [];
   #stored: StoredData | undefined;
   #aside: readonly StoredData[] = [];
   #process: MemberProcess | undefined;
@@ -73,6 +84,11 @@ export class LocalMachine implements AgentContext {
     this.#signal = signal;
     // Do not read the data during an interrupted installation, which leaves parts of two data directories.
     if (this.store.current.founding !== "install") this.readData();
+  }
+
+  /** See `MachineStatus.run`. */
+  get run(): string {
+    return `${this.machine.instance}.${this.#restarts}`;
   }
 
   get data(): DataStatus | undefined {
@@ -133,6 +149,23 @@ export class LocalMachine implements AgentContext {
     return Promise.any(addresses.map(queryAgent)).catch(() => undefined);
   };
 
+  /** Cleans up whatever the previous agent process has left behind. */
+  resume(): void {
+    const { store, data, token } = this;
+    const { contact, disk, logger } = this.machine;
+    if (store.current.founding === "install") return;
+    // A machine without data that now has another join URL can forget its former cluster.
+    const isReused =
+      data === undefined && store.current.token !== undefined && !token.matchesLastStart(store.current);
+    store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
+    try {
+      disk.discard();
+    } catch (error) {
+      if (!isExpectedError(error)) throw error;
+      logger.warn("cannot remove the data that a recovery has staged", { error });
+    }
+  }
+
   /** Reads the data again. Call it whenever the data has changed while no member runs. */
   readData(): void {
     this.#stored = this.machine.disk.readData();
@@ -154,6 +187,25 @@ export class LocalMachine implements AgentContext {
     const { clusterId, contents, damage } = this.#stored ?? {};
     const isUnread = this.#process === undefined && contents === undefined && damage === undefined;
     if (isUnread && isReplaced(this.store.current.lineage, clusterId)) await this.inspectData(this.#signal);
+  }
+
+  /** Forgets whatever a new agent process would not know, after `quorate restart` has only stopped the member. */
+  beginRun(): void {
+    this.#restarts++;
+    this.restart = undefined;
+    this.activity = { type: "starting" };
+    this.programVersion = undefined;
+    this.#warnings = [];
+    this.failures.clear();
+  }
+
+  /** Logs the problems that do not prevent the member's start, and shows them in the status. */
+  setWarnings(problems: readonly Problem[]): void {
+    const { member, logger } = this.machine;
+    const gap = member.findRevocationGap(this.programVersion);
+    this.#warnings = gap === undefined ? problems : [...problems, { ...gap, ignoresRevoked: true }];
+    for (const warning of this.#warnings)
+      logger.warn("starting the member in spite of a problem", { reason: formatProblem(warning) });
   }
 
   setProcess(process: MemberProcess | undefined): void {
@@ -270,8 +322,12 @@ export class LocalMachine implements AgentContext {
     return {
       ...toContact(contact),
       instance,
-      activity: this.activity,
+      run: this.run,
+      exitsToRestart: policy.exitsToRestart,
+      settings: this.machine.settings,
+      activity: this.restart === undefined ? this.activity : { type: "stopping" },
       failure: this.failures.current,
+      warnings: this.#warnings,
       protection: this.machine.protection,
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),

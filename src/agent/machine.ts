@@ -6,6 +6,7 @@
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd/members/founding.ts";
+import type { Problem } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
@@ -25,6 +26,7 @@ import type { PeerProbeResult } from "./rules/machine-survey.ts";
 import type { ProgramVersion } from "./rules/membership/check-version.ts";
 import type { RunningCluster } from "./rules/membership/survey.ts";
 import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
+import type { MaintenanceWindow } from "./rules/space.ts";
 
 export interface Machine {
   /** Its `agentPort` may change, if the port could only be opened later. */
@@ -35,6 +37,8 @@ export interface Machine {
   readonly instance: string;
   /** quorate's version. */
   readonly version: string;
+  /** See `MachineStatus.settings`. */
+  readonly settings: Readonly<Record<string, string>>;
   readonly logger: Logger;
   readonly disk: Disk;
   readonly member: MemberProgram;
@@ -57,6 +61,10 @@ export interface JoinPolicy {
   /** `--backup-to none` */
   readonly declinesBackups: boolean;
   readonly managesSpace: boolean;
+  /** Undefined if a routine defragmentation may begin at any time. */
+  readonly maintenanceWindow?: MaintenanceWindow | undefined;
+  /** `--exit-to-restart` */
+  readonly exitsToRestart: boolean;
   /** The member's `--quota-backend-bytes`. Without a quota it is huge. */
   readonly quotaBytes: number;
   /** The member's `--auto-compaction-retention`. Undefined if it keeps all of its history. */
@@ -94,6 +102,8 @@ export interface MemberProgram {
    * Returns the environment variable that would send the program's calls to this peer through an HTTP proxy, if any.
    */
   findProxyVariable(peerUrl: string): string | undefined;
+  /** Returns why this version of the program would accept a certificate that is in `--revoked`, if there is a reason. */
+  findRevocationGap(version: ProgramVersion | undefined): Problem | undefined;
   /** @throws EnvironmentError if the program cannot be run. */
   start(options: MemberStartOptions): Promise<MemberProcess>;
 }

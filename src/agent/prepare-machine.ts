@@ -68,6 +68,7 @@ export async function prepareMachine(given: JoinCommand, context: StartContext):
   const command = withOwnCredentials(
     applyDefaults(given, { name, address, tlsFolder: temporary?.folder ?? folder }),
   );
+  checkExtraHosts(command.settings);
   const record = { token: "", domains: {}, ...previousRun.record, name, address, device };
   return {
     command,
@@ -84,7 +85,18 @@ function keepSettings(command: JoinCommand, reason: string): PreparedMachine {
     throw new UsageError(`--address would have no effect, because ${reason}`, {
       advice: "remove --address (QUORATE_ADDRESS), and put the address in etcd's URLs",
     });
+  checkExtraHosts(command.settings);
   return { command: withOwnCredentials(command), chosen: undefined, issue: () => Promise.resolve() };
+}
+
+function checkExtraHosts({ extraHosts, member }: AgentSettings): void {
+  if (extraHosts.length > 0 && !member.derivedTls.client)
+    throw new UsageError(
+      "--tls-san would have no effect, because quorate does not issue this member's certificate",
+      {
+        advice: "remove --tls-san (QUORATE_TLS_SAN), and put the names in your own certificate",
+      },
+    );
 }
 
 async function locate(

@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import { checkMemberName } from "#client/registration/rules.ts";
-import type { TlsFlags } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
@@ -26,10 +25,11 @@ import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "./machine.
 import { type ClusterAccess, openClusterAccess } from "./member/cluster-access.ts";
 import { getAgentFolder } from "./member/data/data-location.ts";
 import { PeerProbe } from "./member/peer-probe.ts";
-import type { AgentSettings, MemberSettings } from "./member/settings/agent-settings.ts";
+import type { AgentSettings } from "./member/settings/agent-settings.ts";
+import { readProtection } from "./member/settings/rate-protection.ts";
 import { EtcdCluster } from "./membership/etcd-cluster.ts";
 import { MachineDisk } from "./real-disk.ts";
-import { isLocalUrl, isPlainUrl, listRemoteUrls } from "./rules/contact.ts";
+import { isPlainUrl, listRemoteUrls } from "./rules/contact.ts";
 import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
 import { openReportMemory } from "./token/report-memory.ts";
 import { TokenReader } from "./token/token-reader.ts";
@@ -61,6 +61,7 @@ export function createMachine(
     },
     policy: settings.policy,
     protection: readProtection(settings.member, settings.allowsLessProtection),
+    settings: settings.shared,
     instance: randomBytes(8).toString("hex"),
     version: VERSION,
     logger,
@@ -149,48 +150,4 @@ async function observeUrl(url: string, derived: ClientTls | undefined): Promise<
   if (trusting.type === "wantsCertificate") return "own-ca";
   if (trusting.type !== "connected") return undefined;
   return isUnknownAuthority(trusting.shown?.refusal ?? "") ? "own-ca" : "derived";
-}
-
-/** Rates the member's peer and client URLs. The metrics listeners are ignored, because they serve no keys. */
-function readProtection(member: MemberSettings, allowsLess: boolean): Protection {
-  const peer = rateUrls(
-    member.listenPeerUrls,
-    member.advertisePeerUrls,
-    rateTls(member.peerTls, member.derivedTls.peer),
-  );
-  const client = rateUrls(
-    [...member.listenClientUrls, ...member.listenClientHttpUrls],
-    member.advertiseClientUrls,
-    rateTls(member.clientTls, member.derivedTls.client),
-  );
-  const isWeakerLocally = peer.lowest !== peer.remote || client.lowest !== client.remote;
-  return {
-    peer: peer.lowest,
-    client: client.lowest,
-    ...(isWeakerLocally && { remote: { peer: peer.remote, client: client.remote } }),
-    ...(allowsLess && { allowsLess }),
-  };
-}
-
-/**
- * Rates one side's TLS settings. etcd requires a client certificate whenever it has a CA file, but auto-TLS drops that
- * file. `--client-cert-auth` alone does not count, because it trusts the system's CAs, from which anybody can get a
- * certificate.
- */
-function rateTls({ certFile, trustedCaFile }: TlsFlags, isDerived: boolean): ProtectionLevel {
-  if (isDerived) return "derived";
-  return certFile !== "" && trustedCaFile !== "" ? "own-ca" : "tls";
-}
-
-function rateUrls(
-  listeners: MemberSettings["listenPeerUrls"],
-  advertised: readonly string[],
-  withTls: ProtectionLevel,
-): Record<"lowest" | "remote", ProtectionLevel> {
-  const rate = (urls: readonly string[]): ProtectionLevel => (urls.some(isPlainUrl) ? "plain" : withTls);
-  const listening = listeners.map(({ text }) => text);
-  return {
-    lowest: rate([...listening, ...advertised]),
-    remote: rate([...listening.filter((url) => !isLocalUrl(url)), ...listRemoteUrls(advertised)]),
-  };
 }

@@ -12,7 +12,7 @@ import { formatId } from "#wire/proto/member-id.ts";
 import { raceWithAbort, withScope } from "./abort.ts";
 import type { AgentContext, Upkeep } from "./agent-context.ts";
 import { LocalMachine } from "./local-machine.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine, MemberProcess } from "./machine.ts";
 import { callBack } from "./membership/call-back.ts";
 import { checkRestart, findMovedPeers } from "./membership/check-restart.ts";
 import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
@@ -27,17 +27,18 @@ import type {
   CallBackRequest,
   CallBackResult,
   InspectionQuery,
+  RestartOrder,
+  RestartResult,
 } from "./rules/agent-api.ts";
-import {
-  abortAfterRestart,
-  EMPTY_STATE,
-  type Greeting,
-  recordAttempt,
-  rememberLearner,
-} from "./rules/agent-state.ts";
+import { type Greeting, recordAttempt, rememberLearner } from "./rules/agent-state.ts";
 import { holdBackup } from "./rules/backups/retention.ts";
 import type { Readiness } from "./rules/health/readiness.ts";
-import type { ListedBackup, MachineStatus, MemberExit } from "./rules/machine-status.ts";
+import {
+  CHECKING_JOIN,
+  type ListedBackup,
+  type MachineStatus,
+  type MemberExit,
+} from "./rules/machine-status.ts";
 import { type FailedStart, isCrash, type MemberFailures } from "./rules/member-failures.ts";
 import { isMovedLearner, type RestartDecision, START } from "./rules/membership/decide-restart.ts";
 import {
@@ -52,6 +53,7 @@ import type { RecoveryOrder } from "./rules/recovery/recovery-request.ts";
 import { createWaitLog, type JoinLogger, type WaitLog } from "./rules/wait-log.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 import { checkStop } from "./upkeep/check-stop.ts";
+import { Restarter } from "./upkeep/restarter.ts";
 import { announceExit, watchMachine } from "./watch-machine.ts";
 
 /** The pause before a step that could not go on is tried again. */
@@ -60,13 +62,14 @@ const RETRY_MS = 5000;
 const GREETING_MS = 2000;
 const FREEZE_POLL_MS = 25;
 
-/** How the agent ends: with an exit code, or because the cluster does not need it. */
+/** How the agent ends: with an exit code, in order to be started again, or because the cluster does not need it. */
 export type AgentOutcome =
   | { readonly type: "exit"; readonly code: number }
+  | { readonly type: "restart" }
   | Extract<MemberStart, { type: "full" }>;
 
 /** An outcome ends the agent. Anything else becomes the `peers` input for choosing the next step. */
-type StepResult = AgentOutcome | PeersVerdict | undefined;
+type StepResult = Exclude<AgentOutcome, { type: "restart" }> | PeersVerdict | undefined;
 
 export class Supervisor implements AgentApi {
   readonly setFault: AgentContext["setFault"];
@@ -75,6 +78,7 @@ export class Supervisor implements AgentApi {
   readonly #local: LocalMachine;
   readonly #greeter: Greeter;
   readonly #rehearsal: Rehearsal;
+  readonly #restarter: Restarter;
   readonly #upkeep: Upkeep;
   readonly #lifetime = new AbortController();
   /** Shows each reason to wait in the machine's status. */
@@ -95,6 +99,7 @@ export class Supervisor implements AgentApi {
     this.#local = local;
     this.#rehearsal = new Rehearsal(local);
     this.#greeter = new Greeter(local, signal);
+    this.#restarter = new Restarter(local, () => this.#reviewStep(), signal);
     this.#upkeep = upkeep;
     this.setFault = local.setFault;
     this.failures = local.failures;
@@ -103,7 +108,7 @@ export class Supervisor implements AgentApi {
       onWait: (reason, leftMs) => (local.activity = { type: "waiting", reason, leftMs }),
     };
     this.#wait = createWaitLog(this.#joinLogger, machine.clock(signal).now);
-    this.#resume();
+    local.resume();
     local.store.onChange = () => this.#reviewStep();
     token.onChange = () => this.#reviewStep();
   }
@@ -116,6 +121,11 @@ export class Supervisor implements AgentApi {
     });
     try {
       while (!stop.aborted) {
+        if (this.#local.restart === "stopping") {
+          await this.#restarter.finish();
+          if (this.#machine.policy.exitsToRestart) return { type: "restart" };
+          this.#local.beginRun();
+        }
         const result = await this.#takeStep(stop);
         if (result?.type === "exit" || result?.type === "full") return result;
         this.#peers = result;
@@ -161,6 +171,10 @@ export class Supervisor implements AgentApi {
     return this.#local.backups.takeNow(request);
   }
 
+  restart(order: RestartOrder): Promise<RestartResult> {
+    return this.#restarter.restart(order);
+  }
+
   async freeze(attempt: Attempt): Promise<void> {
     const { store } = this.#local;
     const { signal } = this.#stopping;
@@ -194,23 +208,6 @@ export class Supervisor implements AgentApi {
     this.#driving = this.#driving.then(() => driver.run(this.#stopping.signal));
   }
 
-  /** Cleans up whatever the previous agent process has left behind. */
-  #resume(): void {
-    const { store, data, token } = this.#local;
-    const { contact, disk, logger } = this.#machine;
-    if (store.current.founding === "install") return;
-    // A machine without data that now has another join URL can forget its former cluster.
-    const isReused =
-      data === undefined && store.current.token !== undefined && !token.matchesLastStart(store.current);
-    store.remember((state) => (isReused ? EMPTY_STATE : abortAfterRestart(state, contact)));
-    try {
-      disk.discard();
-    } catch (error) {
-      if (!isExpectedError(error)) throw error;
-      logger.warn("cannot remove the data that a recovery has staged", { error });
-    }
-  }
-
   #chooseStep(): SupervisorStep {
     const { store, data, token } = this.#local;
     const sparedId = this.#driver?.sparesOwnMember ? this.#driver.attempt.id : undefined;
@@ -221,7 +218,8 @@ export class Supervisor implements AgentApi {
   /** Interrupts the current step if another one is due. Runs after each change of the state or the token. */
   #reviewStep(): void {
     if (this.#driver?.isOpen === false) this.#driver.cancel();
-    if (this.#current !== undefined && !isSameStep(this.#current.step, this.#chooseStep()))
+    const isOrdered = this.#local.restart === "stopping";
+    if (this.#current !== undefined && (isOrdered || !isSameStep(this.#current.step, this.#chooseStep())))
       this.#current.interrupt();
     void this.#greeter.callAll();
   }
@@ -378,7 +376,7 @@ export class Supervisor implements AgentApi {
     // The failures of the member that this machine gives up say nothing about the next one, unless both are learners.
     if (hasData && this.#local.countUnpromoted(target.clusterId) === 0) this.failures.clear();
     if (this.#local.activity.type !== "waiting")
-      this.#joinLogger.onWait?.(`it is joining cluster ${target.clusterId}`);
+      this.#joinLogger.onWait?.(`${CHECKING_JOIN} ${target.clusterId}`);
     try {
       this.#machine.disk.prepareToJoin();
       const start = await joinCluster(this.#local, getTarget, this.#joinLogger, signal);
@@ -397,10 +395,9 @@ export class Supervisor implements AgentApi {
     stop: AbortSignal,
   ): Promise<StepResult> {
     const local = this.#local;
-    const { disk, member, logger } = this.#machine;
-    if (initial === undefined && local.data !== undefined)
-      for (const reason of await checkStartWithData(local, local.data, signal))
-        logger.warn("starting the member in spite of a problem", { reason });
+    const { disk, member } = this.#machine;
+    const kept = initial === undefined ? local.data : undefined;
+    local.setWarnings(kept === undefined ? [] : await checkStartWithData(local, kept, signal));
     signal.throwIfAborted();
     const old = initial && local.data;
     if (old !== undefined) {
@@ -436,14 +433,19 @@ export class Supervisor implements AgentApi {
       local.activity = { type: "stopping" };
       return { type: "exit", code: (await process.shutDown()).code };
     }
-    // Only `restartMember` ends the run without an exit or an interruption.
-    if (exit === undefined && !signal.aborted)
-      await raceWithAbort(process.shutDown(), signal).catch(() => {});
-    if (exit === undefined && signal.aborted) await process.kill();
+    if (exit === undefined) await this.#stopMember(process, signal);
     local.setProcess(undefined);
     local.activity = { type: "starting" };
     local.readData();
     return exit && this.#afterExit(exit, now() - startedAtMs, signal);
+  }
+
+  /** Stops a member that has to run no longer. Only a restart is graceful. */
+  async #stopMember(process: MemberProcess, signal: AbortSignal): Promise<void> {
+    if (this.#local.restart === "stopping") return this.#restarter.stopMember(process);
+    // Only `restartMember` ends the run without an exit or an interruption.
+    if (!signal.aborted) await raceWithAbort(process.shutDown(), signal).catch(() => {});
+    if (signal.aborted) await process.kill();
   }
 
   /** Handles an exit that the agent did not ask for. That is a failure, unless the member has been removed. */

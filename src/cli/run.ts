@@ -39,6 +39,11 @@ export const CLI_COMMANDS: CommandLoaders = {
     summary: "run etcd as a member of a secure, self-healing cluster",
     load: async () => (await import("./commands/join.ts")).join,
   },
+  restart: {
+    group: "Run a cluster",
+    summary: "apply a new setting or version, one machine at a time",
+    load: async () => (await import("./commands/restart.ts")).restart,
+  },
   leave: {
     group: "Run a cluster",
     summary: "remove a member before its machine stops",

@@ -234,6 +234,7 @@ type ToolCode =
   | "no_such_member"
   | "no_such_order"
   | "not_recovered"
+  | "not_restarted"
   | "rotation_incomplete"
   | "agent_failed"
   | "address_unreachable"

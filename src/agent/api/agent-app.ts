@@ -23,6 +23,7 @@ import {
   GREETING,
   INSPECTION_QUERY,
   RECOVERY_ORDER,
+  RESTART_ORDER,
 } from "../rules/schemas.ts";
 import { matchesBody, SIGNATURE_HEADER, Signer, TOKEN_HEADER } from "./signer.ts";
 
@@ -87,6 +88,7 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
     return respond(c, {});
   });
   app.post("/v1/back-up", async (c) => respond(c, await api.backUp(await readJson(c, BACKUP_REQUEST))));
+  app.post("/v1/restart", async (c) => respond(c, await api.restart(await readJson(c, RESTART_ORDER))));
 
   app.notFound((c) =>
     respondWithError(

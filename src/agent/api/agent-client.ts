@@ -16,7 +16,14 @@ import type { AgentNetwork } from "../machine.ts";
 import { STAYS_OPEN_MS } from "../member/peer-probe.ts";
 import { type AgentApi, NoAnswerError } from "../rules/agent-api.ts";
 import type { PeerProbeResult } from "../rules/machine-survey.ts";
-import { CALL_BACK_RESULT, ERROR_BODY, GREETING, LISTED_BACKUP, MACHINE_STATUS } from "../rules/schemas.ts";
+import {
+  CALL_BACK_RESULT,
+  ERROR_BODY,
+  GREETING,
+  LISTED_BACKUP,
+  MACHINE_STATUS,
+  RESTART_RESULT,
+} from "../rules/schemas.ts";
 import {
   AgentConnection,
   type AgentRequest,
@@ -87,6 +94,7 @@ export class AgentClient implements AgentNetwork {
       freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
       recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
       backUp: (request) => post("/v1/back-up", request, LISTED_BACKUP, NO_TIMEOUT),
+      restart: (order) => post("/v1/restart", order, RESTART_RESULT, ORDER_TIMEOUT_MS),
     };
   }
 

@@ -25,6 +25,8 @@ const PAUSE_MS = 30_000;
 
 /** One probe belongs to one run of the member. */
 export class ReadProbe {
+  /** Set once the member has rejected a read because authentication is enabled. */
+  needsLogin = false;
   readonly #port: OwnPort;
   readonly #closed = new AbortController();
   #connection: (Pick<MemberRequestOptions, "tls"> & { readonly client: GrpcClient }) | undefined;
@@ -100,8 +102,10 @@ export class ReadProbe {
     } catch (error) {
       if (error instanceof UnprocessedError) throw new EnvironmentError("peer_unreachable", error.message);
       const message = error instanceof RpcError ? error.message : "";
-      if (message === RPC_ERRORS.permissionDenied.message) return "denied";
-      return message === RPC_ERRORS.userEmpty.message ? "answered" : "failed";
+      const isDenied = message === RPC_ERRORS.permissionDenied.message;
+      if (!isDenied && message !== RPC_ERRORS.userEmpty.message) return "failed";
+      this.needsLogin = true;
+      return isDenied ? "denied" : "answered";
     }
   }
 

@@ -1,6 +1,6 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 
-import { catchRejection, formatProblem, hasCode, RefusedError } from "#lib/errors.ts";
+import { catchRejection, hasCode, type Problem, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
@@ -164,7 +164,7 @@ export async function checkStartWithData(
   context: AgentContext,
   { format, members }: DataStatus,
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<readonly Problem[]> {
   const { machine } = context;
   // A package manager may have replaced the program since the last start.
   context.programVersion = await machine.member.readVersion(signal);
@@ -172,7 +172,7 @@ export async function checkStartWithData(
     checkStoredVersion(context.programVersion, format),
     catchRejection(() => checkNoProxy(machine, members)),
   ];
-  return findings.flatMap((finding) => (finding ? formatProblem(finding) : []));
+  return findings.flatMap((finding) => (finding ? { problem: finding.problem, advice: finding.advice } : []));
 }
 
 /** @throws RefusedError peers_proxied if the member would call one of these machines through an HTTP proxy. */

@@ -174,7 +174,8 @@ async function pollStatus(
   }
 }
 
-function printOnce({ print }: FollowIo): (line: string) => void {
+/** Returns a function that prints a line, unless that is the line which it has printed last. */
+export function printOnce({ print }: FollowIo): (line: string) => void {
   let last = "";
   return (line) => {
     if (line !== last) print(line);

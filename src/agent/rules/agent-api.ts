@@ -26,6 +26,23 @@ export interface AgentApi {
    * call just takes another backup.
    */
   backUp(request: BackupRequest): Promise<ListedBackup>;
+  /**
+   * Begins a restart if it is this machine's turn. The agent does not remember an order that has to wait.
+   * @throws RefusedError incompatible if the installed etcd must not run in this cluster.
+   */
+  restart(order: RestartOrder): Promise<RestartResult>;
+}
+
+export interface RestartOrder {
+  /** The run to end. An order for any other does nothing, so that repeated and concurrent orders restart a machine once. */
+  readonly run: string;
+  /** Whether to stop although the cluster could lose its quorum. */
+  readonly force: boolean;
+}
+
+export interface RestartResult {
+  /** Why the machine may not stop yet. Absent once that run is ending, or has ended. */
+  readonly waitingFor?: string | undefined;
 }
 
 export interface BackupRequest {

@@ -23,8 +23,16 @@ export interface MachineStatus extends Contact {
    * one disk.
    */
   readonly instance: string;
+  /** Changes with each restart, also if only the member restarts. Undefined for an agent of version 0.4. */
+  readonly run?: string | undefined;
+  /** Whether `quorate restart` ends the agent, and not only its member. */
+  readonly exitsToRestart?: boolean | undefined;
+  /** The settings that should be equal on all machines, by flag, without those that have their default. No secrets. */
+  readonly settings?: Readonly<Record<string, string>> | undefined;
   readonly activity: MachineActivity;
   readonly failure?: MemberFailure | undefined;
+  /** The problems in spite of which the member was last started. */
+  readonly warnings?: readonly StartWarning[] | undefined;
   /** The protection according to the member's settings, whether or not the member runs. */
   readonly protection?: Protection | undefined;
   /** Undefined if the machine has no data. */
@@ -91,6 +99,14 @@ export interface MachineActivity {
    * Undefined if it waits for anything else, and from an agent of version 0.4.
    */
   readonly leftMs?: number | undefined;
+}
+
+/** A machine's reason for waiting begins with these words until the machine has passed the checks for a join. */
+export const CHECKING_JOIN = "it is joining cluster";
+
+export interface StartWarning extends Problem {
+  /** Set if the member accepts certificates that are in `--revoked`. */
+  readonly ignoresRevoked?: boolean | undefined;
 }
 
 export interface MemberExit {
@@ -197,6 +213,10 @@ export interface MemberStatus {
   readonly isDefragmenting?: boolean | undefined;
   readonly compactRevision?: number | undefined;
   readonly revision?: number | undefined;
+  /** Rises with each change of a user or a role. */
+  readonly authRevision?: number | undefined;
+  /** Whether authentication is enabled. The agent only finds that out if etcd does not confine its users. */
+  readonly hasUsers?: boolean | undefined;
   /** The index of the last log entry that it has applied. */
   readonly appliedIndex?: number | undefined;
   /** The size of its database, and of the snapshot that it is receiving. */

@@ -9,6 +9,7 @@ import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { DISK_FULL } from "#wire/health/check-availability.ts";
+import { RESTART_MACHINE } from "#wire/health/finding.ts";
 import type { MemberExit, MemberFailure } from "./machine-status.ts";
 import { PATCH_FIRST } from "./membership/check-version.ts";
 
@@ -22,8 +23,7 @@ const STABLE_MS = 60_000;
 /** Higher exit codes stand for signals. */
 const SIGNAL_CODES = 128;
 
-const RESTART =
-  "the agent keeps trying, but a corrected setting or file needs a restart of `quorate join`, such as `systemctl restart quorate-member`";
+const RESTART = `the agent keeps trying, but a corrected setting or file needs \`${RESTART_MACHINE}\``;
 const ADVICE: readonly (readonly [error: RegExp, advice: string])[] = [
   [DISK_FULL, "free some space on that disk, but delete nothing in the data directory's `member` folder"],
   [/address already in use|the port is in use/, "stop the program that `ss -ltnp` shows on that port"],

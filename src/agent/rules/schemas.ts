@@ -10,7 +10,14 @@ import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
 import { truncate } from "#lib/truncate.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
-import type { BackupRequest, CallBackRequest, CallBackResult, InspectionQuery } from "./agent-api.ts";
+import type {
+  BackupRequest,
+  CallBackRequest,
+  CallBackResult,
+  InspectionQuery,
+  RestartOrder,
+  RestartResult,
+} from "./agent-api.ts";
 import type { AgentState, Greeting, HeldBackup, RememberedBackups, RememberedMember } from "./agent-state.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { Contact } from "./contact.ts";
@@ -27,6 +34,7 @@ import type {
   MachineStatus,
   MemberFailure,
   MemberStatus,
+  StartWarning,
 } from "./machine-status.ts";
 import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "./recovery/attempt.ts";
 import type {
@@ -40,6 +48,7 @@ import type {
 /** A longer list is rejected. */
 const LIST_LENGTH_MAX = 10_000;
 const BACKUPS_MAX = 100_000;
+const SETTINGS_MAX = 500;
 /** A longer name, URL or path is rejected. */
 const NAME_LENGTH_MAX = 4096;
 /**
@@ -234,6 +243,8 @@ const MEMBER_STATUS = defineObject<MemberStatus>({
   isDefragmenting: v.optional(v.boolean()),
   compactRevision: v.optional(COUNT),
   revision: v.optional(COUNT),
+  authRevision: v.optional(COUNT),
+  hasUsers: v.optional(v.boolean()),
   appliedIndex: v.optional(COUNT),
   snapshotBytes: v.optional(COUNT),
   traffic: v.optional(
@@ -247,6 +258,9 @@ const MEMBER_STATUS = defineObject<MemberStatus>({
 });
 
 export const BACKUP_REQUEST = defineObject<BackupRequest>({ taken: defineList(BACKUP_NAME) });
+
+export const RESTART_ORDER = defineObject<RestartOrder>({ run: NAME, force: v.boolean() });
+export const RESTART_RESULT = defineObject<RestartResult>({ waitingFor: v.optional(PROSE) });
 
 export const LISTED_BACKUP = defineObject<ListedBackup>({
   name: BACKUP_NAME,
@@ -294,8 +308,16 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   ...CONTACT_FIELDS,
   ...RECOVERY_FIELDS,
   instance: ID,
+  run: v.optional(NAME),
+  exitsToRestart: v.optional(v.boolean()),
+  settings: v.optional(
+    v.pipe(v.record(definePattern(/^--[\w.-]{1,99}$/), PROSE), v.maxEntries(SETTINGS_MAX)),
+  ),
   activity: ACTIVITY,
   failure: v.optional(MEMBER_FAILURE),
+  warnings: v.optional(
+    defineList(defineObject<StartWarning>({ ...PROBLEM_FIELDS, ignoresRevoked: v.optional(v.boolean()) })),
+  ),
   protection: v.optional(PROTECTION),
   data: v.optional(DATA_STATUS),
   aside: defineList(DATA_STATUS),

@@ -51,11 +51,51 @@ export interface PastDefragmentation {
   readonly futileRevision: number | undefined;
 }
 
-/** Whether a defragmentation is worthwhile and due. @param isFull Whether the NOSPACE alarm is raised. */
+/** `--maintenance-window`. The bounds are minutes since midnight in UTC. If the end is the lower one, it is on the next day. */
+export interface MaintenanceWindow {
+  readonly text: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+const DAY_MINUTES = 1440;
+
+/** Parses a range such as `22:30-04:00`. @throws Error */
+export function parseMaintenanceWindow(text: string): MaintenanceWindow {
+  const [start, end, extra] = text.split("-").map((time) => {
+    const [, hours, minutes] = /^(\d\d?):([0-5]\d)$/.exec(time) ?? [];
+    return Number(hours) * 60 + Number(minutes);
+  });
+  if (
+    start === undefined ||
+    end === undefined ||
+    extra !== undefined ||
+    !(start < DAY_MINUTES && end <= DAY_MINUTES)
+  )
+    throw new Error("expected a daily range in UTC, such as 02:00-04:00");
+  if (start === end)
+    throw new Error("expected an end that differs from the start; to allow any time, leave it out");
+  return { text, start, end };
+}
+
+/** Whether a routine defragmentation may begin. @param dateMs Milliseconds since 1970. */
+export function isInWindow(window: MaintenanceWindow | undefined, dateMs: number): boolean {
+  if (window === undefined) return true;
+  const { start, end } = window;
+  const minute = Math.floor(dateMs / 60_000) % DAY_MINUTES;
+  return start < end ? minute >= start && minute < end : minute >= start || minute < end;
+}
+
+/**
+ * Whether a defragmentation is worthwhile and due.
+ * @param isFull Whether the NOSPACE alarm is raised.
+ * @param allowsRoutine False outside the maintenance window, where only curing or preventing that alarm counts.
+ */
 export function needsDefragmentation(
   member: MemberStatus,
   isFull: boolean,
   last: PastDefragmentation | undefined,
+  allowsRoutine = true,
 ): boolean {
   const { dbBytes = 0, dbInUseBytes = dbBytes, quotaBytes = Number.POSITIVE_INFINITY } = member;
   const { agoMs = Number.POSITIVE_INFINITY, tookMs = 0 } = last ?? {};
@@ -70,6 +110,7 @@ export function needsDefragmentation(
   if (agoMs < PAUSE.factor * tookMs) return false;
   const gainBytes = dbBytes - dbInUseBytes;
   if (share >= QUOTA_SHARES.warn) return gainBytes >= GAIN_SHARE_MIN * quotaBytes;
+  if (!allowsRoutine) return false;
   // Skip routine defragmentations in a single-member cluster, because its clients have no other member to use
   // meanwhile.
   if (member.cluster?.members.length === 1 || agoMs < ROUTINE_PAUSE_MS) return false;

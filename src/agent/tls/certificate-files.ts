@@ -123,11 +123,13 @@ export type CertificateHosts = Readonly<Record<"peer" | "server", readonly strin
  * compares a peer's source address with its certificate, and any address may be the source. The server certificate also
  * gets the domains, because clients that use SRV records check either the domain, or a record's target directly below
  * it.
+ * @param extraHosts `--tls-san`, which only the server certificate gets.
  */
 export function listCertificateHosts(
   member: Pick<MemberSettings, "advertisePeerUrls" | "advertiseClientUrls">,
   addresses: readonly string[],
   domains: readonly string[],
+  extraHosts: readonly string[] = [],
 ): CertificateHosts {
   const urls = [...member.advertisePeerUrls, ...member.advertiseClientUrls];
   const advertised = urls
@@ -141,7 +143,7 @@ export function listCertificateHosts(
     ...addresses.slice(0, ADDRESSES_MAX).toSorted(),
   ];
   const names = domains.flatMap((domain) => [domain, `*.${domain}`]);
-  return { peer: [...new Set(own)], server: [...new Set([...own, ...names])] };
+  return { peer: [...new Set(own)], server: [...new Set([...own, ...names, ...extraHosts])] };
 }
 
 /**

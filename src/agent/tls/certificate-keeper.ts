@@ -111,7 +111,7 @@ export class CertificateKeeper {
   }
 
   async #update(): Promise<void> {
-    const { member, token } = this.#settings;
+    const { member, token, extraHosts } = this.#settings;
     // etcd reads its CAs only once, so the secret must not change while it runs.
     this.#key ??= readTokenKey(token);
     const key = this.#key;
@@ -121,6 +121,7 @@ export class CertificateKeeper {
       member,
       [this.#record.address, ...addresses],
       Object.values(domains).flat(),
+      extraHosts,
     );
     if (isDeepStrictEqual(hosts, this.#issued) && this.#files.isComplete) return;
     await this.#files.write(key, hosts);

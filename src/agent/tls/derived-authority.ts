@@ -37,8 +37,8 @@ export interface Identity {
  * therefore works with machines that know only the old secret, and with those that know only the new one.
  */
 export class DerivedAuthority {
+  readonly issuer: Issuer;
   readonly #purpose: Purpose;
-  readonly #issuer: Issuer;
   readonly #trusted: readonly X509Certificate[];
   readonly #crossCertificate: string;
 
@@ -46,8 +46,8 @@ export class DerivedAuthority {
     const request = describeAuthority(tokenKey, purpose);
     const previous = tokenKey.previous && selfSign(describeAuthority(tokenKey.previous, purpose));
     this.#purpose = purpose;
-    this.#issuer = selfSign(request);
-    this.#trusted = [this.#issuer, previous].flatMap((issuer) => issuer?.certificate ?? []);
+    this.issuer = selfSign(request);
+    this.#trusted = [this.issuer, previous].flatMap((issuer) => issuer?.certificate ?? []);
     this.#crossCertificate = previous === undefined ? "" : issueCertificate(request, FOREVER, previous);
   }
 
@@ -56,7 +56,7 @@ export class DerivedAuthority {
     const key = request.key ?? generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
     return {
       ca: this.#trusted.join(""),
-      cert: issueCertificate({ ...request, key }, period, this.#issuer) + this.#crossCertificate,
+      cert: issueCertificate({ ...request, key }, period, this.issuer) + this.#crossCertificate,
       key: String(key.export({ type: "pkcs8", format: "pem" })),
     };
   }

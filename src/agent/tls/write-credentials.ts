@@ -8,6 +8,7 @@ import { makeDirectory } from "#lib/files/make-directory.ts";
 import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
 import { CERTIFICATE_MODE, KEY_MODE, replaceFile } from "#wire/pki/key-files.ts";
+import { createSerial } from "#wire/pki/serial-number.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { DerivedAuthority } from "./derived-authority.ts";
@@ -24,12 +25,18 @@ export interface CredentialsRequest {
    */
   readonly name: string | undefined;
   readonly validityMs: number;
+  /** Whether to replace the TLS key and the serial number, which a renewal keeps. */
+  readonly rekey?: boolean;
 }
 
 /** The paths are absolute. */
 export interface WrittenCredentials extends TlsFiles {
   readonly name: string;
   readonly notAfter: Date;
+  /** In lower-case hex, as `--revoked` takes it. */
+  readonly serial: string;
+  /** The serial number of a certificate that was replaced, but that the cluster still accepts. */
+  readonly replacedSerial: string | undefined;
 }
 
 /**
@@ -73,15 +80,21 @@ function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentia
   const name = request.name ?? "";
   // Leave out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret.
   const authority = new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
-  // A renewal keeps the key, so that an application never reads a certificate and a key that do not match.
-  const isRenewal = present !== undefined && name === presentName && !authority.isFromOtherToken(present);
-  const keptKey = isRenewal ? readMatchingKey(files.keyFile, present) : undefined;
+  // Check the signature, because an application that could choose its serial number could escape a revocation.
+  const own = present?.verify(authority.issuer.certificate.publicKey) ? present : undefined;
+  const ownSerial = own?.serialNumber.toLowerCase();
+  // A renewal keeps the key, so that an application never reads a certificate and a key that do not match. It then keeps
+  // the serial number too, so that revoking the certificate also revokes a thief's older copy.
+  const isRenewal = own !== undefined && name === presentName && !request.rekey;
+  const keptKey = isRenewal ? readMatchingKey(files.keyFile, own) : undefined;
+  const serial = (keptKey && ownSerial) ?? createSerial().toString("hex");
   const notAfter = new Date(Date.now() + validityMs);
   const identity = authority.issue(
     {
       organization: APPLICATION_ORGANIZATION,
       hosts: [],
       usages: ["client"],
+      serial,
       ...(name !== "" && { commonName: name }),
       ...(keptKey && { key: keptKey }),
     },
@@ -92,7 +105,7 @@ function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentia
   replaceFile(files.caFile, identity.ca, CERTIFICATE_MODE);
   replaceFile(files.certFile, identity.cert, CERTIFICATE_MODE);
   if (keptKey === undefined) replaceFile(files.keyFile, identity.key, KEY_MODE);
-  return { ...files, name, notAfter };
+  return { ...files, name, notAfter, serial, replacedSerial: serial === ownSerial ? undefined : ownSerial };
 }
 
 /**

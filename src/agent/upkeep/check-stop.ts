@@ -14,13 +14,18 @@ const CATCH_UP_MS = 500;
 
 /**
  * Decides whether one more machine may stop. If a voter is only lagging, it waits briefly and asks again.
+ * @param assess The rule that decides.
  * @throws the signal's reason.
  */
-export async function checkStop(local: LocalMachine, signal: AbortSignal): Promise<Readiness> {
-  const verdict = assessStop(await queryMembers(local, signal));
+export async function checkStop(
+  local: LocalMachine,
+  signal: AbortSignal,
+  assess = assessStop,
+): Promise<Readiness> {
+  const verdict = assess(await queryMembers(local, signal));
   if (verdict.awaitedIndex === undefined) return verdict;
   await local.machine.clock(signal).sleep(CATCH_UP_MS);
-  return assessStop(await queryMembers(local, signal), verdict.awaitedIndex);
+  return assess(await queryMembers(local, signal), verdict.awaitedIndex);
 }
 
 async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {

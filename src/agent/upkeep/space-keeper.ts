@@ -28,6 +28,7 @@ import {
   chooseSuccessor,
   decideDisarm,
   findReasonToWait,
+  isInWindow,
   mustWaitForBackup,
   needsDefragmentation,
   type OtherMember,
@@ -153,7 +154,8 @@ export class SpaceKeeper {
 
   #isDue(member: MemberStatus): boolean {
     const last = this.#last && { ...this.#last, agoMs: this.#clock.now() - this.#last.endMs };
-    return needsDefragmentation(member, this.#isFull, last);
+    const allowsRoutine = isInWindow(this.#context.machine.policy.maintenanceWindow, this.#clock.date());
+    return needsDefragmentation(member, this.#isFull, last, allowsRoutine);
   }
 
   async #disarm(cluster: OpenCluster): Promise<void> {

@@ -4,7 +4,7 @@ import { type LocatedCluster, listClientUrls, locateCluster } from "#agent/api/l
 import { isSecure } from "#agent/rules/contact.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
-import { choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
+import { boolean, choice, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import { formatEnvironment } from "../support/environment-format.ts";
 import { AGENT_FLAGS, openAgents } from "../support/open-agents.ts";
@@ -16,6 +16,10 @@ Usage: quorate credentials [--name NAME] --dir DIR [FLAGS]
 Writes ca.pem, cert.pem and key.pem to DIR, and prints the ETCDCTL_ variables that a client needs to
 connect. To renew the certificate, run the same command again. It never replaces files that it did
 not write itself.
+
+The command also prints the certificate's serial number, which a renewal keeps. If the TLS key leaks,
+run the command with --rekey, and add the old serial number to QUORATE_REVOKED on every machine (see
+\`quorate docs develop/clients revoke-a-certificate\`).
 
 The certificate allows everything in etcd until you enable users. From then on, it logs in as the
 user NAME. If the application logs in with a password through etcd's JSON gateway, leave out --name,
@@ -44,6 +48,7 @@ export const credentials = defineCommand({
       validity: withoutVariable(
         duration("how long the certificate is valid", "365d", 60_000, VALIDITY_MS_MAX),
       ),
+      rekey: withoutVariable(boolean("give the certificate a new TLS key and a new serial number")),
     },
     Output: {
       format: withoutVariable(
@@ -82,7 +87,8 @@ export const credentials = defineCommand({
     if (cluster !== undefined) checkProtection(cluster);
 
     const name = given.has("name") ? values.name : undefined;
-    const written = writeCredentials(agents.token.key, { dir, name, validityMs: values.validity });
+    const { validity: validityMs, rekey } = values;
+    const written = writeCredentials(agents.token.key, { dir, name, validityMs, rekey });
     const variables = {
       ...(cluster && { ETCDCTL_ENDPOINTS: listClientUrls(cluster).join(",") }),
       ETCDCTL_CACERT: written.caFile,
@@ -93,6 +99,11 @@ export const credentials = defineCommand({
     printNote(
       `wrote a certificate ${holder} to ${dir}; renew it before ${written.notAfter.toISOString().replace(/\.\d+/, "")}`,
     );
+    printNote(`its serial number is ${written.serial}; save that, in case you need to revoke it`);
+    if (written.replacedSerial !== undefined)
+      printNote(
+        `the old certificate stays valid; to revoke it, add ${written.replacedSerial} to QUORATE_REVOKED on every machine, and run \`quorate restart\``,
+      );
     process.stdout.write(formatEnvironment(variables, format));
     syncOutput();
     return 0;

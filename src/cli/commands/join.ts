@@ -13,6 +13,7 @@ import {
 } from "#agent/member/settings/read-join-command.ts";
 import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
+import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { formatProblem, RefusedError, UsageError } from "#lib/errors.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
@@ -29,6 +30,8 @@ import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** A separate exit code lets a service manager stop restarting the command. */
 const EXIT_REMOVED = 4;
+/** It is not 0, because many service managers only start a command again after a failure. */
+const EXIT_RESTART = 5;
 
 const HELP = `quorate join: run etcd as a member of a secure, self-healing cluster
 
@@ -59,7 +62,8 @@ set that flag.
 The flags under "Member API" use etcdctl's variables, such as ETCDCTL_USER. --log-format only
 applies to quorate's own log lines, because etcd formats its log itself.
 
-Exit codes: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full, ${EXIT_REMOVED} the member has left or has been removed.
+Exit codes: 1 failure, 2 bad usage, ${EXIT_FULL} the cluster is full, ${EXIT_REMOVED} the member has left or has been removed,
+${EXIT_RESTART} \`quorate restart\` has ended the command, because it has --exit-to-restart.
 `;
 
 /**
@@ -110,6 +114,7 @@ export const join: Command = defineCommand({
     const isNew = !existsSync(getDataPaths(command.config).snapshots);
     if (command.hasJoinUrl && isNew) systemd.notifyReadyAfter(UNIT_START_MS_MAX);
     const outcome = await runAgent(agent, logger, stopping);
+    if (outcome.type === "restart") return EXIT_RESTART;
     return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, stopping);
   },
 });
@@ -165,12 +170,18 @@ async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Pr
 
 /** Exits or runs a proxy because the cluster is full. It uses quorate's proxy, because etcd removed its own in 3.6. */
 async function fallBack(
-  { config, fallsBackToProxy }: JoinCommand,
+  { config, settings, fallsBackToProxy }: JoinCommand,
   { reason, cluster }: Extract<AgentOutcome, { type: "full" }>,
   stopping: AbortSignal,
 ): Promise<number> {
   printNote(reason);
   if (!fallsBackToProxy) return EXIT_FULL;
   const { runProxy } = await import("./node.ts");
-  return stopping.aborted ? 0 : runProxy(config, [...cluster.members.values()].flat().toSorted());
+  // A proxy calls the members with its own certificate, so it must reject the revoked ones itself.
+  const crlFile =
+    config.clientTls.crlFile || (settings.revoked.length > 0 ? await writeRevocationFile(settings) : "");
+  const peerUrls = [...cluster.members.values()].flat().toSorted();
+  return stopping.aborted
+    ? 0
+    : runProxy({ ...config, clientTls: { ...config.clientTls, crlFile } }, peerUrls);
 }

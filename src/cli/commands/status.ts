@@ -25,8 +25,9 @@ const HELP = `quorate status: show the health of a cluster and each of its machi
 Usage: quorate status [--json] [FLAGS]
 
 Prints one row for each machine, followed by any problems and what to do about them. LAG is the
-number of log entries by which a member is behind the leader. While you replace the secret, the
-command also says which step is safe, and which machines remain. It changes nothing.
+number of log entries by which a member is behind the leader. The command also shows where the
+machines differ in a setting or a version, and which version of etcd is safe to install next. While
+you replace the secret, it says which step is safe, and which machines remain. It changes nothing.
 
 The command asks each machine's agent directly, so it needs a route to port 2384. It only uses the
 discovery service to find the machines.
@@ -110,7 +111,7 @@ function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string
 }
 
 function formatText(
-  { state, clusterId, lastBackup, rows, findings, rotation }: ClusterVerdict,
+  { state, clusterId, lastBackup, rows, findings, rotation, upgrade }: ClusterVerdict,
   page: string,
 ): readonly string[] {
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
@@ -131,6 +132,7 @@ function formatText(
         ]),
     `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
     ...(lastBackup === undefined ? [] : [`Last backup: ${formatTime(lastBackup)}`]),
+    ...(upgrade === undefined || state !== "healthy" ? [] : [`Next upgrade: ${upgrade}`]),
     `Page: ${page}`,
   ];
 }

@@ -6,7 +6,7 @@ import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { hasCode, RefusedError } from "#lib/errors.ts";
+import { hasCode } from "#lib/errors.ts";
 import {
   boolean,
   duration,
@@ -18,9 +18,9 @@ import {
 } from "#lib/flags/flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { readNextLine } from "#tools/ctl/input.ts";
 import { printNote } from "./command.ts";
 import { AGENT_FLAGS, openAgents } from "./open-agents.ts";
+import { confirmPlan, promptUser } from "./prompt.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, toTokenSettings } from "./service-flags.ts";
 import { endBySignal, STOP_SIGNALS } from "./stop-signal.ts";
 import { readAllHints } from "./survey-agents.ts";
@@ -94,7 +94,7 @@ export async function runRecovery(
         confirmGone: async ({ label }) =>
           !values.yes &&
           (await promptUser(`If ${label} is switched off or destroyed, type its name: `)) === label,
-        confirmPlan: () => (values.yes ? Promise.resolve() : confirm()),
+        confirmPlan: () => (values.yes ? Promise.resolve() : confirmPlan("not_recovered")),
         onHandover: (machine) => (driver = machine),
       },
       { ...choice, gone: values.gone, size: values.size || undefined },
@@ -123,18 +123,4 @@ async function createIfLost(token: SignedToken, values: Values): Promise<boolean
   });
   printNote("created the token again; waiting for the machines to announce themselves");
   return true;
-}
-
-async function confirm(): Promise<void> {
-  if ((await promptUser('Type "yes" to continue: ')) === "yes") return;
-  throw new RefusedError("not_recovered", "the plan was not accepted, and nothing was changed", {
-    advice: "in a script, add --yes",
-  });
-}
-
-async function promptUser(question: string): Promise<string> {
-  process.stderr.write(toPrintable(question));
-  const answer = await readNextLine();
-  if (!process.stdin.isTTY) process.stderr.write("\n");
-  return answer.trim();
 }

@@ -25,6 +25,10 @@ export const AGENT_VARIABLES: ReadonlySet<string> = new Set(
     "discovery-key",
     "dry-run",
     "watchdog",
+    "exit-to-restart",
+    "maintenance-window",
+    "revoked",
+    "tls-san",
   ].map((name) => toVariableName(name, QUORATE_PREFIX)),
 );
 

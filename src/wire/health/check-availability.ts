@@ -6,7 +6,14 @@ import { getQuorum } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { checkCertificate, isInvalid } from "./check-machines.ts";
 import type { ClusterFacts, MachineFacts, MemberFacts } from "./facts.ts";
-import { type Cause, createFinding, describeMachines, type Finding, findCauses } from "./finding.ts";
+import {
+  type Cause,
+  createFinding,
+  describeMachines,
+  type Finding,
+  findCauses,
+  RESTART_MACHINE,
+} from "./finding.ts";
 import type { MemberHealthWord } from "./member-health.ts";
 
 export interface JudgedMember extends MemberFacts {
@@ -28,7 +35,8 @@ interface Situation extends ClusterFacts {
 const COMMANDS = {
   agents: {
     start: "start `quorate join` there",
-    restart: "restart `quorate join` there (`systemctl restart quorate-member`)",
+    restart: `run \`${RESTART_MACHINE}\``,
+    forceRestart: `run \`${RESTART_MACHINE} --force\``,
     replace: "start `quorate join` on a new machine, which takes the member's place",
     remove: ({ name }: MemberFacts) =>
       `run \`quorate leave --name ${quoteForShell(name)}\`, and start a new machine`,
@@ -37,6 +45,7 @@ const COMMANDS = {
   plain: {
     start: "start the member; if it exits, run `quorate doctor -- etcd …` with its command line",
     restart: "restart the member",
+    forceRestart: "restart the member",
     replace: "see `quorate docs cluster/members replace-a-failed-member`",
     remove: ({ id }: MemberFacts) => `run \`etcdctl member remove ${id}\`, and add a new member`,
     recover: "recover the cluster as described in `quorate docs cluster/lost-quorum`",
@@ -204,7 +213,7 @@ function explainStuck(member: JudgedMember, situation: Situation): Cause {
     return {
       code: "member_stuck",
       predicate,
-      advice: `${CHECK_MACHINE}; the quorum depends on a stuck member's vote, so bring back any other member first, and expect a pause in writes when you ${commands.restart}`,
+      advice: `${CHECK_MACHINE}; the quorum depends on a stuck member's vote, so bring back any other member first, and expect a pause in writes when you ${commands.forceRestart}`,
     };
   // A member may only leave a cluster that is otherwise complete, and an alarm blocks that change.
   const mayLeave = healthyVoters === voters.length - 1 && voters.length >= size && alarms.length === 0;
@@ -239,7 +248,7 @@ function addFounding(causes: readonly Finding[], situation: Situation): readonly
       createFinding(
         "not_formed",
         `${effect}: ${describeMachines(idle, "is running, but not serving")}`,
-        `if this lasts, ${CHECK_PEERS}; also ${CHECK_MACHINE}, and then ${commands.restart}`,
+        `if this lasts, ${CHECK_PEERS}; also ${CHECK_MACHINE}, and then ${commands.forceRestart}`,
         idle,
       ),
     ];
@@ -327,7 +336,7 @@ function explainStandstill(running: readonly JudgedMember[], { commands }: Situa
   // A member that works notices within seconds that it has no leader.
   const hung = waiting.filter(({ claim }) => claim !== "no-leader");
   if (hung.length === 0) return explain(waiting, "has no leader", `${CHECK_PEERS}; also ${CHECK_MACHINE}`);
-  const advice = `${CHECK_MACHINE}, and then ${commands.restart}; the data is still there, so the cluster needs no recovery`;
+  const advice = `${CHECK_MACHINE}, and then ${commands.forceRestart}; the data is still there, so the cluster needs no recovery`;
   return explain(hung, "is running, but not serving", advice);
 }
 

@@ -4,7 +4,6 @@ import type { ClusterFacts, DatabaseFacts, MemberFacts } from "./facts.ts";
 import { createFinding, describeMachines, type Finding } from "./finding.ts";
 import { QUOTA_SHARES } from "./thresholds.ts";
 
-const RAISE = "raise etcd's --quota-backend-bytes (ETCD_QUOTA_BACKEND_BYTES) on each member";
 const DEFRAGMENT = "`quorate ctl defrag --cluster`";
 export const REPAIR_CORRUPTION =
   "find the member that differs with `etcdctl endpoint hashkv --cluster`, stop it, and then run `etcdctl alarm disarm`";
@@ -38,8 +37,14 @@ export function checkQuota({ members, alarms }: ClusterFacts): readonly Finding[
 }
 
 export function adviseNearQuota({ managesSpace }: DatabaseFacts): string {
-  const ways = `${RAISE}, delete keys that you do not need, or keep less history with etcd's --auto-compaction-retention`;
+  const ways = `${adviseRaise(managesSpace)}, delete keys that you do not need, or keep less history with etcd's --auto-compaction-retention`;
   return `${managesSpace ? ways : `run ${DEFRAGMENT}; if that frees too little, ${ways}`} (see \`quorate docs cluster/space\`)`;
+}
+
+/** @param hasAgent Whether the member is known to run under `quorate join`. */
+function adviseRaise(hasAgent = false): string {
+  const raise = "raise etcd's --quota-backend-bytes (ETCD_QUOTA_BACKEND_BYTES) on each member";
+  return hasAgent ? `${raise} and run \`quorate restart\`` : raise;
 }
 
 /** Returns one finding for each kind of alarm, however many members have raised it. */
@@ -69,8 +74,8 @@ function adviseFull(members: readonly MemberFacts[]): string {
     ? "the agents then disarm the alarm"
     : `then run ${DEFRAGMENT} and \`quorate ctl alarm disarm\``;
   if (compactRevision >= revision)
-    return `no history is left to compact, so delete keys that you do not need and check again, or ${RAISE}; ${finish}`;
-  const ways = `${RAISE}, or discard the history of all keys with \`quorate ctl compaction ${revision}\`; ${finish}`;
+    return `no history is left to compact, so delete keys that you do not need and check again, or ${adviseRaise(managesSpace)}; ${finish}`;
+  const ways = `${adviseRaise(managesSpace)}, or discard the history of all keys with \`quorate ctl compaction ${revision}\`; ${finish}`;
   return managesSpace
     ? `the agents free the history that is older than etcd's --auto-compaction-retention; if that is too little or takes too long, ${ways}`
     : ways;

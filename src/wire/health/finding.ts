@@ -1,5 +1,7 @@
 /** One thing that is wrong with a cluster, and the list of all such things. Pure. */
 
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+
 /** An error means that the cluster is not healthy. Scripts see the codes, so docs/cluster/monitor.md lists them. */
 const SEVERITIES = {
   // The cluster as a whole
@@ -49,6 +51,13 @@ const SEVERITIES = {
   secrets_swapped: "error",
   less_protection: "error",
   less_protection_allowed: "warning",
+  revoked_differs: "error",
+  revoked_ignored: "error",
+  users_unconfined: "warning",
+  // Settings and versions
+  settings_differ: "warning",
+  versions_differ: "warning",
+  unsafe_start: "warning",
   // Machines and the discovery service
   cannot_report: "error",
   port_closed: "error",
@@ -83,6 +92,9 @@ export interface Cause {
   readonly key?: string | undefined;
 }
 
+/** A command for advice. In a finding, it gets the name of the machine that the finding is about. */
+export const RESTART_MACHINE = "quorate restart --name NAME";
+
 const PLURALS: Readonly<Record<string, string>> = { is: "are", has: "have", does: "do" };
 
 export function createFinding(
@@ -91,7 +103,16 @@ export function createFinding(
   advice: string,
   machines: readonly string[] = [],
 ): Finding {
-  return { code, severity: SEVERITIES[code], machines, problem, advice };
+  // Without a name, the command restarts all machines, and takes those that are not healthy first.
+  const [only] = machines.length === 1 ? machines : [];
+  const restart = only === undefined ? "quorate restart" : `quorate restart --name ${quoteForShell(only)}`;
+  return {
+    code,
+    severity: SEVERITIES[code],
+    machines,
+    problem,
+    advice: advice.replaceAll(RESTART_MACHINE, () => restart),
+  };
 }
 
 /** Looks for causes on each machine, and returns one finding for all machines that have the same cause. */

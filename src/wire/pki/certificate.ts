@@ -56,6 +56,8 @@ export interface CertificateRequest {
   /** `authority` means signing other certificates. */
   readonly usages: "authority" | readonly ("server" | "client")[];
   readonly key: KeyObject;
+  /** In hex. The default is a random number. */
+  readonly serial?: string;
 }
 
 const PURPOSES = { server: id_kp_serverAuth, client: id_kp_clientAuth } as const;
@@ -104,7 +106,8 @@ export function issueCertificate(
         : [buildX509Extension(id_ce_subjectAltName, false, new SubjectAlternativeName(names))]),
     ]),
   });
-  return signCertificate(content, createSerial(), dates, issuer === "self" ? key : issuer);
+  const serial = request.serial === undefined ? createSerial() : Buffer.from(request.serial, "hex");
+  return signCertificate(content, serial, dates, issuer === "self" ? key : issuer);
 }
 
 /** Reissues a certificate for the same key, with new dates and the next serial number. @returns PEM. */

@@ -58,7 +58,7 @@ const collectSerials = (revoked: readonly RevokedCertificate[]): ReadonlySet<big
  */
 export function createRevocationList(
   issuer: Issuer,
-  certificates: readonly X509Certificate[],
+  certificates: readonly Pick<X509Certificate, "serialNumber">[],
   now: Date,
   before: readonly CrlFile[],
 ): { readonly der: Uint8Array; readonly pem: string } {

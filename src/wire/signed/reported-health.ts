@@ -208,7 +208,7 @@ function checkReport(report: Report | undefined): readonly Finding[] {
   if (backupFault !== undefined) findings.push(createFinding("backup_failed", backupFault, RUN_STATUS));
   if (healingFault !== undefined) {
     const problem = `a new machine could not replace a member: ${healingFault}`;
-    const advice = "correct that setting on each member, and restart them one at a time";
+    const advice = "correct that setting on each member, and run `quorate restart`";
     findings.push(createFinding("cannot_heal", problem, advice));
   }
   return findings;

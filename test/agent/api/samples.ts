@@ -84,7 +84,11 @@ export const STATUS: MachineStatus = {
   ...contact,
   ...recovery,
   instance,
+  run: `${instance}.1`,
+  exitsToRestart: true,
+  settings: { "--quota-backend-bytes": "8589934592" },
   activity: { type: "waiting", reason: "für später …" },
+  warnings: [{ ...problem, ignoresRevoked: true }],
   data,
   aside: [{ ...data, folder, state: "damaged", damage: "no log", hasLostWrites: true }],
   member: {
@@ -98,6 +102,8 @@ export const STATUS: MachineStatus = {
     isDefragmenting: true,
     compactRevision: 3,
     revision: 5,
+    authRevision: 3,
+    hasUsers: false,
     appliedIndex: 9,
     traffic: { receivedBytes: { a2: 100, 0: 1 }, sendFailures: {} },
     certificate: { file: "peer.pem", from: 0, until: 5 },
@@ -127,5 +133,6 @@ export const SAMPLES: readonly { name: string; schema: Schema<unknown>; value: o
   { name: "greeting", schema: schemas.GREETING, value: GREETING },
   { name: "attempt", schema: schemas.ATTEMPT, value: ATTEMPT },
   { name: "order", schema: schemas.RECOVERY_ORDER, value: ORDER },
+  { name: "restart", schema: schemas.RESTART_ORDER, value: { run: `${instance}.1`, force: false } },
   { name: "query", schema: schemas.INSPECTION_QUERY, value: QUERY },
 ];

@@ -37,6 +37,7 @@ export async function openTestPort(options: TestPortOptions = {}) {
     status: vi.fn<AgentApi["status"]>().mockResolvedValue(STATUS),
     inspect: vi.fn<AgentApi["inspect"]>().mockResolvedValue(STATUS),
     backUp: vi.fn<AgentApi["backUp"]>(),
+    restart: vi.fn<AgentApi["restart"]>(),
     callBack: vi.fn<AgentApi["callBack"]>(() => Promise.resolve({})),
     greet: vi.fn<AgentApi["greet"]>((greeting) => Promise.resolve(greeting)),
     freeze: vi.fn<AgentApi["freeze"]>().mockResolvedValue(),

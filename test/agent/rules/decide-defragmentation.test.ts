@@ -3,8 +3,10 @@ import {
   checkRoomForCopy,
   chooseSuccessor,
   findReasonToWait,
+  isInWindow,
   mustWaitForBackup,
   needsDefragmentation,
+  parseMaintenanceWindow,
 } from "#agent/rules/space.ts";
 import { makeMachine, makeMembers } from "./builders.ts";
 import { asLearner, DOWN, makeOther, makeSized, WITHOUT_AGENT } from "./other-members.ts";
@@ -32,6 +34,35 @@ test("far from its quota, a member is defragmented once a day, and a single memb
   expect(needsDefragmentation(makeSized(200, 1, { cluster }), false, undefined)).toBe(false);
   expect(needsDefragmentation(makeSized(700, 1, { cluster }), false, AN_HOUR_AGO)).toBe(true);
 });
+
+test("outside the maintenance window, only a database that is full or nearly full is defragmented", () => {
+  expect(needsDefragmentation(makeSized(200, 1), false, undefined, false)).toBe(false);
+  expect(needsDefragmentation(makeSized(700, 1), false, undefined, false)).toBe(true);
+  expect(needsDefragmentation(makeSized(1000), true, undefined, false)).toBe(true);
+});
+
+test.for([
+  ["02:00-04:00", ["02:00", "03:59"], ["01:59", "04:00"]],
+  ["22:30-1:00", ["22:30", "00:00", "00:59"], ["01:00", "22:29"]],
+  ["23:00-24:00", ["23:59"], ["00:00"]],
+] as const)("the maintenance window %s includes %s, but not %s", ([text, inside, outside]) => {
+  const includes = (time: string): boolean =>
+    isInWindow(parseMaintenanceWindow(text), Date.parse(`2026-01-31T${time}:59Z`));
+  expect([...inside, ...outside].filter(includes)).toEqual(inside);
+});
+
+test.for([
+  "02:00",
+  "2-4",
+  "24:00-01:00",
+  "01:00-24:01",
+  "01:60-02:00",
+  "01:00-02:00-03:00",
+  "01:00-01:00",
+  "-",
+])("%s is not a maintenance window", (text) =>
+  expect(() => parseMaintenanceWindow(text)).toThrow(/^expected /),
+);
 
 test("a member serves ten times as long as its last defragmentation took, unless it is full", () => {
   const last = { ...AN_HOUR_AGO, tookMs: 60_000 };

@@ -5,13 +5,15 @@ import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { issueCertificate } from "#wire/pki/certificate.ts";
+import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = new TokenKey();
 const HOUR_MS = 3_600_000;
 
-function write(dir: string, name?: string, tokenKey = KEY) {
-  const files = writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS });
+function write(dir: string, name?: string, tokenKey = KEY, rekey = false) {
+  const files = writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS, rekey });
   const [ca = "", cert = "", key = ""] = [files.caFile, files.certFile, files.keyFile].map((file) =>
     readFileSync(file, "utf8"),
   );
@@ -42,6 +44,40 @@ test("a renewal keeps the key, unless the key was deleted", () => {
   expect(second.cert).not.toBe(first.cert);
   rmSync(first.keyFile);
   expect(write(dir, "app").key).not.toBe(first.key);
+});
+
+test("a renewal keeps the serial number, and a new key gets another one", () => {
+  const dir = createTemporaryFolder();
+  const first = write(dir, "app");
+  expect(first.serial).toBe(first.certificate.serialNumber.toLowerCase());
+  const renewed = write(dir, "app");
+  expect(renewed.certificate.serialNumber).toBe(first.certificate.serialNumber);
+  expect(renewed.replacedSerial).toBeUndefined();
+  const rekeyed = write(dir, "app", KEY, true);
+  expect(rekeyed.key).not.toBe(first.key);
+  expect(rekeyed.certificate.serialNumber).not.toBe(first.certificate.serialNumber);
+  expect(rekeyed.replacedSerial).toBe(first.serial);
+});
+
+test("a renewal never takes the serial number from a certificate that the cluster's CA has not signed", () => {
+  const dir = createTemporaryFolder();
+  const { certFile, certificate, key } = write(dir, "app");
+  const period = { notBefore: new Date(0), notAfter: new Date(Date.now() + HOUR_MS) };
+  const request = {
+    commonName: "app",
+    organization: APPLICATION_ORGANIZATION,
+    hosts: [],
+    key: createPrivateKey(key),
+  };
+  // The forgery names the real CA as its issuer.
+  const issuer = { certificate: new DerivedAuthority(KEY, "client CA").issuer.certificate, key: request.key };
+  writeFileSync(
+    certFile,
+    issueCertificate({ ...request, usages: ["client"], serial: "1234" }, period, issuer),
+  );
+  const renewed = write(dir, "app");
+  expect(["1234", certificate.serialNumber]).not.toContain(renewed.certificate.serialNumber);
+  expect(renewed.key).not.toBe(key);
 });
 
 test("a renewal never takes the name from the certificate, which the application can replace", () => {

@@ -28,6 +28,7 @@ async function openAgent(more: Partial<MachineStatus> = {}, flags: readonly stri
       member: { role: "leader", version: "3.5.21", dbBytes: 20_480, appliedIndex: 9 },
       aside: [],
       faults: [],
+      warnings: [],
       contacts: [],
       attempts: [],
       lineage: undefined,
@@ -50,6 +51,7 @@ it("prints a healthy cluster's table and its page, without the secret and withou
     `infra1|${address}|leader|healthy|3.5.21|20 kB|0`,
     "",
     "Cluster c1 is healthy.",
+    "Next upgrade: Every member needs etcd 3.5.26 or later before 3.6.",
     `Page: ${SERVICE}/${KEY.token}`,
     "",
   ]);

@@ -21,6 +21,8 @@ export interface DefaultMachine {
 export interface MachineOptions extends StartOptions {
   readonly kind?: EtcdBinaries;
   readonly dataDir?: string;
+  /** The program that runs the agent, instead of this checkout's. */
+  readonly quorate?: string;
   /** For `quorate join`. */
   readonly flags?: readonly string[];
   readonly etcdFlags?: readonly string[];
@@ -59,20 +61,25 @@ export class DefaultCluster {
 
   /** The same name gets the same address and disk again. */
   start(name: string, options: MachineOptions = {}): DefaultMachine {
-    const { kind = this.#etcd, flags = [], etcdFlags = [] } = options;
+    const { kind = this.#etcd, flags = [], etcdFlags = [], quorate = QUORATE } = options;
     if (!this.#names.includes(name)) this.#names.push(name);
     const address = `${this.#network}.${this.#names.indexOf(name) + 1}`;
     const dataDir = options.dataDir ?? join(this.#lab.dir, `${name}-${address}`);
     const own = [`--name=${name}`, `--address=${address}`, `--data-dir=${dataDir}`, ...flags];
     const args = ["join", ...own, "--", ...toMemberCommand(kind), ...etcdFlags];
     const env = { QUORATE_JOIN_URL: this.joinUrl, ...options.env };
-    const program = this.#lab.start(name, QUORATE, args, { ...options, env });
+    const program = this.#lab.start(name, quorate, args, { ...options, env });
     return { name, address, clientUrl: `https://${address}:2379`, dataDir, program };
   }
 
   /** Runs a command of quorate with nothing but the join URL. */
   operate(...args: readonly string[]): Promise<Finished> {
     return this.#lab.run(QUORATE, args, { env: { QUORATE_JOIN_URL: this.joinUrl } });
+  }
+
+  /** Like `operate`, but returns while the command runs. */
+  startCommand(...args: readonly string[]): Program {
+    return this.#lab.start(args[0] ?? "quorate", QUORATE, args, { env: { QUORATE_JOIN_URL: this.joinUrl } });
   }
 
   /** Runs the real etcdctl as the user root, with the machine's own files. */

@@ -30,6 +30,9 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
   split: 4,
 };
 
+/** Many tests mix versions or settings on purpose, or enable users on Debian's etcd. These only count if they are awaited. */
+const SETUP_WARNINGS = ["settings_differ", "versions_differ", "users_unconfined"];
+
 /** Checks a command's exit code and output, and returns the pattern's match. */
 export function expectExit({ code, output }: Finished, expected: number, pattern: RegExp): readonly string[] {
   expect({ code, output }).toEqual({ code: expected, output: expect.stringMatching(pattern) });
@@ -45,7 +48,9 @@ export function awaitFindings(
   const read = async (): Promise<ClusterStatus> => {
     const { code, output } = await operator.operate("status", "--json", ...flags);
     const status = JSON.parse(output) as ClusterStatus;
-    const found = status.findings.map((finding) => finding.code);
+    const found = status.findings
+      .map((finding) => finding.code)
+      .filter((each) => codes.includes(each) || !SETUP_WARNINGS.includes(each));
     expect(found, `the status is ${output}`).toEqual(
       codes.length === 0 ? [] : expect.arrayContaining([...codes]),
     );

@@ -153,6 +153,10 @@ export class Attacker implements AgentApi {
     return Promise.reject(new RefusedError("backup_failed", "anything (he says)"));
   }
 
+  restart(): ReturnType<AgentApi["restart"]> {
+    return Promise.resolve({});
+  }
+
   #forgeLineage(): Lineage {
     const { clusters, size } = this.#world;
     const replaces = clusters.map(({ id }) => ({

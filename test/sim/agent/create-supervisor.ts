@@ -39,6 +39,7 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
     protection: host.protection,
     instance: world.createId(),
     version: "0",
+    settings: host.settings,
     logger: createLogger(host, process),
     disk,
     member: createProgram(host, process),

@@ -244,6 +244,22 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
     return Promise.all(leavers.map(({ name }) => new Operator(world, "carol").leave(name, flags)));
   },
   resize: ({ world }) => new Operator(world, "carol").resize(world.random.between(1, 5)),
+  restart({ world, host, some, later }) {
+    const { random, time } = world;
+    // A broken setting only takes effect at a member's next start.
+    if (random.chance(200)) causeCondition("crashLoop", true)({ world, host, some, later, operators: [] });
+    const force = random.chance(150);
+    const isNamed = random.chance(400);
+    // Configuration management runs the command on several machines at once.
+    const commands = (random.chance(500) ? some : [host]).map(({ name }) => {
+      const operator = new Operator(world, `erin-${name}`);
+      // Let the command outlast the faults at times, because these are often over before a whole round.
+      if (random.chance(500)) later(() => operator.interrupt());
+      else time.after(60_000, () => operator.interrupt());
+      return operator.restart({ name: isNamed ? name : undefined, force });
+    });
+    return Promise.all(commands);
+  },
   serviceDown({ world: { service }, later }) {
     service.isDown = true;
     later(() => (service.isDown = false));

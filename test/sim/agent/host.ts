@@ -51,10 +51,12 @@ export class Host implements Computer {
   readonly world: World;
   readonly name: string;
   readonly agentPort: number;
-  readonly flags: { joinOnly: boolean; rejoin: boolean; isSpare: boolean; declinesBackups: boolean };
+  readonly flags: Record<"joinOnly" | "rejoin" | "isSpare" | "declinesBackups" | "exitsToRestart", boolean>;
   readonly conditions = new Set<Condition>();
   /** The agent reads it at its start. The scheme of `url` plays no part. */
   protection: Protection = { peer: "derived", client: "derived" };
+  /** The agent reads them at its start, and only reports them. */
+  settings: Readonly<Record<string, string>> = {};
   /** The version of the installed etcd, which a running member does not notice. */
   version = "3.5.30";
   /** The agent that answers at the peer port before the member runs. */
@@ -103,7 +105,7 @@ export class Host implements Computer {
     this.world = world;
     this.name = name;
     this.agentPort = DEFAULT_AGENT_PORT + (hasOwnPorts ? world.random.below(3) : 0);
-    this.flags = { joinOnly: false, rejoin, isSpare, declinesBackups: false };
+    this.flags = { joinOnly: false, rejoin, isSpare, declinesBackups: false, exitsToRestart: !hasOwnPorts };
     this.backupKeep = world.settings.backupKeep;
     this.backups = { none: undefined, shared: world.bucket, local: [] }[backups];
     this.moveTo(name);
@@ -200,7 +202,7 @@ export class Host implements Computer {
       const stop = new AbortController();
       this.agent = { process, api, stop, backupRequests: new Set() };
       const { type } = await api.run(stop.signal);
-      if (!stop.signal.aborted) checkAgentStays(this, undefined);
+      if (!stop.signal.aborted && type !== "restart") checkAgentStays(this, undefined);
       if (type === "full") world.states.add("cluster full");
     } catch (error) {
       if (!process.isAlive) return;

@@ -1,10 +1,16 @@
 /** The routes between machines, and the calls at agents' ports. */
 
 import type { AgentNetwork, MemberNetwork } from "#agent/machine.ts";
-import { type AgentApi, type BackupRequest, NoAnswerError } from "#agent/rules/agent-api.ts";
+import {
+  type AgentApi,
+  type BackupRequest,
+  NoAnswerError,
+  type RestartOrder,
+} from "#agent/rules/agent-api.ts";
 import type { ConnectionFailure } from "#agent/rules/machine-survey.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { ATTACKER_ADDRESS, ATTACKER_URL } from "./attacker.ts";
+import { watchRestart } from "./checkers/restart-is-safe.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
 import type { Host } from "./host.ts";
@@ -80,6 +86,7 @@ export class Network {
         freeze: (attempt) => this.#call(process, address, signal, (api) => api.freeze(attempt)),
         recover: (order) => this.#call(process, address, signal, (api) => api.recover(order)),
         backUp: (request) => this.#call(process, address, signal, (api) => this.#backUp(api, request)),
+        restart: (order) => this.#call(process, address, signal, (api) => this.#restart(api, order)),
       }),
       probePeer: async (url) => {
         await this.#dial(process, [url]);
@@ -131,6 +138,11 @@ export class Network {
     } finally {
       requests?.delete(request);
     }
+  }
+
+  #restart(api: AgentApi, order: RestartOrder): ReturnType<AgentApi["restart"]> {
+    const host = this.#world.hosts.find(({ agent }) => agent?.api === api);
+    return host === undefined ? api.restart(order) : watchRestart(host, order, api);
   }
 
   #isHeld(from: Computer, url: string): boolean {

@@ -14,7 +14,9 @@ import type { MachineSurvey, SilentMember } from "#agent/rules/machine-survey.ts
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "#agent/rules/recovery/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
+import type { RestartRequest } from "#agent/rules/restart.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
+import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
 import { resizeToken } from "#client/signed/manage-token.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";
@@ -40,6 +42,10 @@ export interface Command extends Partial<Omit<RecoveryRequest, "report">> {
 interface LeaveFlags {
   readonly force?: boolean;
   readonly machine?: Host | undefined;
+}
+
+interface RestartFlags extends Partial<RestartRequest> {
+  readonly timeoutMs?: number;
 }
 
 type Location = ClusterMembers & { readonly size?: number | undefined };
@@ -149,6 +155,39 @@ export class Operator implements Computer {
     });
     for (const backup of result.backups) check(backup);
     return result;
+  }
+
+  /** `quorate restart --yes` */
+  async restart({
+    timeoutMs = 60_000,
+    ...request
+  }: RestartFlags = {}): Promise<Omit<CommandResult, "decision">> {
+    const world = this.#world;
+    let output = "";
+    const error = await this.#run(`restart ${JSON.stringify(request)}`, async (process) => {
+      const token = world.service.connect(process);
+      await restartCluster(
+        {
+          network: world.network.openAgents(process),
+          clock: process.clock(),
+          signal: new AbortController().signal,
+          print: (line) => {
+            output += `${line}\n`;
+            if (line !== "") world.note(`${this.name}: ${line}`);
+          },
+          readHints: () => readHints(token),
+          addresses: [],
+          timeoutMs,
+          minReadyMs: 2000,
+          confirmPlan: () => Promise.resolve(),
+          random: () => world.random.below(1000) / 1000,
+        },
+        { force: false, ...request },
+      );
+      world.reach("restart finished");
+    });
+    if (error?.code === "not_restarted") world.reach("restart stopped");
+    return { output, error };
   }
 
   /** `quorate leave`. With a machine, it asks that machine's agent instead of the service. */

@@ -11,6 +11,15 @@ import { type Settings, World } from "./world.ts";
 /** Together, these faults make one recovery follow another, on both sides of a partition. */
 const STORM: readonly Fault[] = ["partition", "secondOperator", "carelessGone", "restore", "from"];
 const SICKNESS: readonly Fault[] = ["hangs", "onlyVotes"];
+const MILD: readonly Fault[] = [
+  ...SICKNESS,
+  "paused",
+  "lagging",
+  "memberKilled",
+  "destroyed",
+  "leave",
+  "spare",
+];
 
 /**
  * Runs the simulation for one seed.
@@ -26,7 +35,11 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
   const drawn = [...(isStormy ? STORM : []), ...drawFaults(random)];
   // Most runs lose their quorum, and nobody is replaced without one. So some runs have sick members and no other event.
   const isSickly = seed % 20 === 3;
-  const enabled = isSickly ? [...SICKNESS, ...ACCIDENTS.filter((each) => drawn.includes(each))] : drawn;
+  // For the same reason, some runs restart their machines amid milder faults.
+  const isRoutine = seed % 10 === 5;
+  const accidents = ACCIDENTS.filter((each) => drawn.includes(each));
+  const routine: Fault[] = ["restart", ...MILD.filter(() => isRoutine && random.chance(300))];
+  const enabled = isSickly || isRoutine ? [...(isSickly ? SICKNESS : routine), ...accidents] : drawn;
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
   else if (disturbsFounding) enabled.push("privateAddresses");
   const { stackTraceLimit } = Error;

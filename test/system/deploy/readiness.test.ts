@@ -7,6 +7,9 @@ import { namespaces } from "#test/support/lab/namespace.ts";
 import { startIsolatedCluster } from "../clients/isolated-cluster.ts";
 import { copyDeployFile } from "./files.ts";
 
+/** No interface lists this address, so only `--tls-san` puts it into the members' certificates. */
+const BALANCER = "127.0.0.100";
+
 const listenStatus = (address: string): readonly string[] => [`--listen-status=${address}:2385`];
 
 /** Requests a check from machine `n`, and returns the reason and the status code on one line. */
@@ -35,10 +38,12 @@ test.for([
       context,
       requireBoth(requireBoth(findProgram("haproxy"), kind), namespaces),
     );
-    const { place, machines, start, ok } = await startIsolatedCluster(lab, member, 3, listenStatus);
+    const { place, machines, start, ok } = await startIsolatedCluster(lab, member, 3, (address) => [
+      ...listenStatus(address),
+      `--tls-san=${BALANCER}`,
+    ]);
     const config = copyDeployFile(lab, "haproxy/haproxy.cfg", {
-      // The members listen on their own addresses, and on 127.0.0.1.
-      "bind :2379": "bind 127.0.0.1:23790",
+      "bind :2379": `bind ${BALANCER}:2379`,
       "10.0.1.10": "10.0.1.1",
       "10.0.1.11": "10.0.1.2",
       "10.0.1.12": "10.0.1.3",
@@ -59,14 +64,14 @@ test.for([
     const write = (): Promise<string> =>
       lab.ok(
         member.etcdctl,
-        ["--endpoints=https://127.0.0.1:23790", ...tls, "--command-timeout=60s", "put", "a", "b"],
+        [`--endpoints=https://${BALANCER}:2379`, ...tls, "--command-timeout=60s", "put", "a", "b"],
         {
           place,
           env: { ETCDCTL_API: "3" },
         },
       );
     await eventually("HAProxy listens", () =>
-      lab.ok("bash", ["-c", ": < /dev/tcp/127.0.0.1/23790"], { place }),
+      lab.ok("bash", ["-c", `: < /dev/tcp/${BALANCER}/2379`], { place }),
     );
     expect(await write()).toBe("OK");
 

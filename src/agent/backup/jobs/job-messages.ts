@@ -10,8 +10,7 @@ import { EnvironmentError, isExpectedError, type Problem, RefusedError, toProble
  */
 export const JOB_PROTOCOL = 2;
 
-export const RESTART_ADVICE =
-  "restart `quorate join` on this machine, because quorate was upgraded while it ran";
+export const RESTART_ADVICE = "run `quorate restart`, because quorate was upgraded while `quorate join` ran";
 
 export interface JobLimits {
   /** The job ends as soon as this process is no longer its parent. */

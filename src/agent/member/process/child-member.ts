@@ -13,6 +13,7 @@ import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import { readMemberStatus } from "../member-status.ts";
 import { ReadProbe } from "../read-probe.ts";
 import type { AgentSettings, MemberSettings } from "../settings/agent-settings.ts";
+import { UserProbe } from "../user-probe.ts";
 import { MemberProgress, measureSnapshots, measureWork, type ProcessWork } from "./member-progress.ts";
 import { listDescendants, type ProcessIdentity, signalProcess, stopProcesses } from "./orphan.ts";
 
@@ -39,6 +40,7 @@ export class ChildMember implements MemberProcess {
   readonly #settings: AgentSettings;
   readonly #onDescendants: () => void;
   readonly #probe: ReadProbe;
+  readonly #users: UserProbe;
   readonly #progress = new MemberProgress(performance.now());
   /**
    * The processes that the child has started. If the child is a script without `exec`, the real member is one of them,
@@ -57,6 +59,7 @@ export class ChildMember implements MemberProcess {
     if (child.stdout) this.#passOn(child.stdout, process.stdout);
     if (child.stderr) this.#passOn(child.stderr, process.stderr);
     this.#probe = new ReadProbe(settings);
+    this.#users = new UserProbe(settings);
     child.once("exit", () => this.#probe.close());
     const ended = new Promise<MemberExit>((resolve) => {
       const finish = (): void => resolve({ code: toExitCode(child), error: this.#explainExit() });
@@ -80,7 +83,7 @@ export class ChildMember implements MemberProcess {
     );
     const status = { ...claimed, serves, snapshotBytes: measureSnapshots(this.#settings.member) };
     const isAdvancing = this.#progress.update(status, () => this.#measureWork(), performance.now());
-    return { ...status, isAdvancing };
+    return { ...status, isAdvancing, hasUsers: this.#users.check(claimed) };
   }
 
   /**

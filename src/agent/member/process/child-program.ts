@@ -4,11 +4,14 @@ import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
+import { findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
+import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
+import type { Problem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
@@ -24,6 +27,7 @@ import {
   NO_QUOTA,
   type SuppliedSettings,
 } from "../settings/etcd-command.ts";
+import { readProtection } from "../settings/rate-protection.ts";
 import type { JoinCommand } from "../settings/read-join-command.ts";
 import { ChildMember } from "./child-member.ts";
 import { recordMember } from "./orphan.ts";
@@ -54,6 +58,12 @@ export class ChildProgram implements MemberProgram {
 
   findProxyVariable(peerUrl: string): string | undefined {
     return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
+  }
+
+  findRevocationGap(version: ProgramVersion | undefined): Problem | undefined {
+    return this.#command.settings.revoked.length === 0
+      ? undefined
+      : findRevocationGap(readRevocationFacts(this.#command), version);
   }
 
   start({ initial, liftsQuota }: MemberStartOptions): Promise<MemberProcess> {
@@ -87,10 +97,12 @@ export class ChildProgram implements MemberProgram {
       const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
       this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
     }
+    const crlFile = await prepareRevocations(this.#command);
+    const added = { ...overrides, ...(crlFile !== undefined && { "client-crl-file": crlFile }) };
     const launch =
       flags === undefined
-        ? etcd.toRestartLaunch(folder, overrides)
-        : etcd.withSettings({ ...flags, ...overrides }, folder);
+        ? etcd.toRestartLaunch(folder, added)
+        : etcd.withSettings({ ...flags, ...added }, folder);
     // Only an agent that outlives its member needs to read its errors. Standard input is never passed on, because it
     // may hold the secret.
     const output = hasJoinUrl ? "pipe" : "inherit";
@@ -127,6 +139,25 @@ export class ChildProgram implements MemberProgram {
   forward(signal: NodeJS.Signals): Promise<MemberExit> | undefined {
     return this.#running?.child.kill(signal) ? this.#running.member.exited : undefined;
   }
+}
+
+function readRevocationFacts({ etcd, settings }: JoinCommand): RevocationFacts {
+  const { clientTls, peerTls, listenClientHttpUrls } = settings.member;
+  const sharesCa = clientTls.trustedCaFile !== "" && clientTls.trustedCaFile === peerTls.trustedCaFile;
+  return {
+    protection: readProtection(settings.member, false),
+    hasConfigFile: etcd.memberSettings.file !== undefined,
+    hasOwnList: clientTls.crlFile !== "",
+    hasHttpUrls: listenClientHttpUrls.length > 0,
+    admitsClientsAsPeers: sharesCa && peerTls.crlFile === "",
+  };
+}
+
+/** Writes the list for `--revoked`, and returns its path. Returns undefined if the member cannot be given that list. */
+async function prepareRevocations(command: JoinCommand): Promise<string | undefined> {
+  const { hasConfigFile, hasOwnList } = readRevocationFacts(command);
+  if (command.settings.revoked.length === 0 || hasConfigFile || hasOwnList) return undefined;
+  return writeRevocationFile(command.settings);
 }
 
 /** Keeps a node's log readable on a terminal, which the node cannot see through the agent's pipe. */

@@ -14,6 +14,12 @@ export interface AgentSettings {
   readonly allowsLessProtection: boolean;
   /** Undefined if `--agent-port` was not given. */
   readonly agentPort: number | undefined;
+  /** `--tls-san` */
+  readonly extraHosts: readonly string[];
+  /** `--revoked`, in lower-case hex without leading zeros. */
+  readonly revoked: readonly string[];
+  /** See `MachineStatus.settings`. */
+  readonly shared: Readonly<Record<string, string>>;
   readonly backup: BackupSettings;
   readonly token: AgentTokenSettings;
   /** Each process has to apply these with `useNameServers`. */

@@ -12,8 +12,9 @@ import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { AGENT_VARIABLES, OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { assert } from "#lib/assert.ts";
-import { EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
+import { catchRejection, EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { type FlagTable, isSwitch, mergeFlagGroups, toVariableName } from "#lib/flags/flags.ts";
 import { type Environment, type GivenFlags, QUORATE_DIALECT, readCommandLine } from "#lib/flags/parse.ts";
 import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#lib/flags/secret-flags.ts";
@@ -40,6 +41,7 @@ export const NO_QUOTA: SuppliedSettings = { "quota-backend-bytes": -1 };
  */
 const AGENT_READ_SETTINGS =
   /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
+const SPACE_SETTINGS = /^(?:quota-backend-bytes|auto-compaction-.*)$/;
 const DISCOVERY = /^discovery/;
 const DISCOVERY_KINDS = ["discovery", "discovery-srv", "discovery-token"];
 /**
@@ -137,7 +139,7 @@ export class EtcdCommand {
     };
     const reads = (name: string): boolean =>
       keeps(name) && (AGENT_READ_SETTINGS.test(name) || Object.hasOwn(OWN_FLAGS, name));
-    this.config = { ...this.#parse(reads, settings), discovery: url };
+    this.config = { ...this.#parseForMember(reads, settings), discovery: url };
     this.#isForced = this.config.forceNewCluster && hasJoinUrl;
   }
 
@@ -209,6 +211,18 @@ export class EtcdCommand {
     }
     const { argv, environment } = this.#edit((name) => keeps(name) && name !== "config-file", {});
     return withoutAgentVariables({ argv: [...argv, `--config-file=${path}`], environment });
+  }
+
+  /**
+   * Like `#parse`, but leaves a wrong quota or compaction for the member to reject, if the machine has data and a join URL.
+   * The agent then stays, so that `quorate restart` can show the error, and can restart it once that is corrected.
+   */
+  #parseForMember(reads: (name: string) => boolean, given: SuppliedSettings): NodeConfig {
+    const strict = catchRejection(() => this.#parse(reads, given));
+    if (!(strict instanceof RefusedError)) return strict;
+    const lenient = this.#parse((name) => reads(name) && !SPACE_SETTINGS.test(name), given);
+    if (this.discovery.hasJoinUrl && existsSync(getDataPaths(lenient).snapshots)) return lenient;
+    throw strict;
   }
 
   /**

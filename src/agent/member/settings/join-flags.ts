@@ -1,6 +1,9 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 
+import { isIP } from "node:net";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
+import { parseMaintenanceWindow } from "#agent/rules/space.ts";
+import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
 import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import {
@@ -9,6 +12,7 @@ import {
   duration,
   type FlagValues,
   integer,
+  list,
   type MergedGroups,
   text,
   withoutVariable,
@@ -74,6 +78,9 @@ export const JOIN_FLAGS = {
       0,
       WEEK_MS,
     ),
+    "exit-to-restart": boolean(
+      "let `quorate restart` end this command, and not only its member; set it if a service manager starts the command again",
+    ),
     "name-server": NAME_SERVER_FLAG,
     "dry-run": boolean("print what a start would do and why, without changing anything"),
   },
@@ -100,14 +107,54 @@ export const JOIN_FLAGS = {
       ),
     ),
   },
+  Certificates: {
+    "tls-san": list(
+      "more names or IP addresses for the certificate that clients see, such as a load balancer's",
+      {
+        placeholder: "HOST[,HOST]",
+        each: parseCertificateHost,
+      },
+    ),
+    revoked: list("serial numbers of client certificates to reject, as `quorate credentials` prints them", {
+      placeholder: "SERIAL[,SERIAL]",
+      each: parseSerial,
+    }),
+  },
   Backups: BACKUP_FLAGS,
   Space: {
     "manage-space": boolean(
       "defragment the member, and disarm the NOSPACE alarm once there is room; only with a join URL",
       true,
     ),
+    "maintenance-window": {
+      ...text(
+        "daily time in UTC for routine defragmentations, such as 02:00-04:00; a nearly full database does not wait for it",
+        "",
+        "FROM-TO",
+      ),
+      fallback: undefined,
+      parse: (given: string) => (given === "" ? undefined : parseMaintenanceWindow(given)),
+    },
   },
   "Member API": ACCESS_FLAGS,
   "Discovery service": DISCOVERY_TLS_FLAGS,
   Logging: { "log-format": LOG_FORMAT_FLAG },
 };
+
+/** Parses an IP address, or a host name that may begin with a wildcard (RFC 5280 §4.2.1.6). */
+function parseCertificateHost(given: string): string {
+  const host = given.toLowerCase().replace(/^\[(.*)\]$|\.$/, "$1");
+  const isName =
+    host.length <= 253 && /^(?:\*\.)?(?:[\w-]{1,63}\.)*[\w-]{1,63}$/.test(host) && !/^[\d.]+$/.test(host);
+  if (isName || (isIP(host) !== 0 && !host.includes("%"))) return host;
+  throw new Error(
+    adviseAsciiDomain(given) ?? "expected a host name or an IP address, without a scheme or a port",
+  );
+}
+
+/** Parses a serial number in hex, also with the colons that OpenSSL prints. It has at most 20 bytes (RFC 5280 §4.1.2.2). */
+function parseSerial(given: string): string {
+  const digits = given.replaceAll(":", "").toLowerCase().replace(/^0+/, "");
+  if (/^[0-9a-f]{1,40}$/.test(digits)) return digits;
+  throw new Error("expected serial numbers in hex, which `quorate pki inspect FILE` shows");
+}

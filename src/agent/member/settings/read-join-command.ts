@@ -11,6 +11,7 @@ import type { MemberCredentials } from "../cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";
+import { listSharedSettings } from "./shared-settings.ts";
 
 export interface JoinCommand {
   readonly etcd: EtcdCommand;
@@ -81,11 +82,16 @@ export function readJoinCommand(
       takesBackups: backupTo !== "",
       declinesBackups,
       managesSpace: values.manageSpace,
+      maintenanceWindow: values.maintenanceWindow,
+      exitsToRestart: values.exitToRestart,
       quotaBytes: member.quotaBytes,
       retention: config.v3.autoCompaction,
     },
     allowsLessProtection: values.allowLessProtection,
     agentPort: hasPort ? values.agentPort : undefined,
+    extraHosts: values.tlsSan,
+    revoked: values.revoked,
+    shared: listSharedSettings(etcd, values),
     backup: { to: backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
     token: { joinUrl, previousJoinUrl, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
     nameServers: config.nameServers,
@@ -112,7 +118,7 @@ function toCredentials(values: JoinValues): MemberCredentials {
  * cluster to join, and because the keys for backups and for the agent's port come from the secret.
  */
 function assertNoSignedOnlyFlags(
-  { policy, agentPort }: AgentSettings,
+  { policy, agentPort, extraHosts, revoked }: AgentSettings,
   { address, listenStatus }: JoinValues,
 ): void {
   const uses = {
@@ -123,6 +129,9 @@ function assertNoSignedOnlyFlags(
     "--backup-to": policy.takesBackups,
     "--agent-port": agentPort !== undefined,
     "--listen-status": listenStatus !== undefined,
+    "--tls-san": extraHosts.length > 0,
+    "--revoked": revoked.length > 0,
+    "--maintenance-window": policy.maintenanceWindow !== undefined,
   };
   for (const [flag, isUsed] of Object.entries(uses)) {
     if (isUsed)

@@ -9,14 +9,16 @@ import {
   type Finding,
   findCauses,
   type HealthCode,
+  RESTART_MACHINE,
 } from "#wire/health/finding.ts";
 import { type ClusterState, judgeCluster } from "#wire/health/judge-cluster.ts";
 import { findWeakness } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
 import { areBackupsForgotten, toMemberBackups } from "../backups/summarize-backups.ts";
 import { listAgentAddresses } from "../contact.ts";
+import { adviseUpgrade, findReleaseForUsers } from "../etcd-releases.ts";
 import { isReplaced } from "../lineage.ts";
-import { isServing, type MachineFault } from "../machine-status.ts";
+import { isServing, type MachineFault, type StartWarning } from "../machine-status.ts";
 import { type AnsweringMachine, listData, type MachineSurvey } from "../machine-survey.ts";
 import { compareNames } from "../members.ts";
 import { nameSource } from "../recovery/choose-source.ts";
@@ -25,6 +27,7 @@ import { formatTime } from "../recovery/recovery-request.ts";
 import { findShortage } from "../recovery/recovery-source.ts";
 import { assessRotation, type Rotation } from "./assess-rotation.ts";
 import { type ClusterStatus, findMembership, type TokenHints, toClusterStatus } from "./cluster-status.ts";
+import { compareSettings, getEtcdVersion } from "./compare-settings.ts";
 import {
   adviseRejoin,
   CERTIFICATE_ADVICE,
@@ -50,6 +53,8 @@ export interface ClusterVerdict {
   readonly findings: readonly Finding[];
   /** Set while the secret is being replaced. */
   readonly rotation?: Rotation | undefined;
+  /** A sentence that says which version of etcd is safe next. */
+  readonly upgrade?: string | undefined;
 }
 
 export interface StatusRow {
@@ -84,6 +89,8 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
     ...checkClusterStatus(view, hints),
     ...findCauses(survey.machines, (machine) => checkMachineStatus(machine, view)),
     ...checkBackups(view, hints),
+    ...compareSettings(survey.machines),
+    ...checkUsers(survey.machines),
   ];
   const { state, members, findings } = judgeCluster({ ...toClusterFacts(view, hints), findings: own });
   const rows = [
@@ -100,6 +107,7 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
     rows: rows.toSorted((a, b) => compareNames(a.name, b.name)),
     findings: hasAnswers ? findings : own,
     rotation,
+    upgrade: adviseUpgrade(survey.machines),
   };
 }
 
@@ -248,7 +256,7 @@ function findWeakMembers(view: ClusterStatus): readonly Finding[] {
       const weakness = protection && findWeakness(name, protection, members, side);
       if (weakness === undefined) return [];
       const code = protection?.allowsLess ? "less_protection_allowed" : "less_protection";
-      const advice = `on ${name}, ${weakness.advice}; then restart it`;
+      const advice = `on ${name}, ${weakness.advice}; then run \`${RESTART_MACHINE}\``;
       return createFinding(code, weakness.problem, advice, [name]);
     }),
   );
@@ -280,6 +288,7 @@ function checkMachineStatus(machine: AnsweringMachine, view: ClusterStatus): rea
   return [
     isMember ? undefined : (checkDamage(machine, view) ?? checkFormerMember(machine, view)),
     ...checkLostWrites(machine, view),
+    ...(machine.warnings ?? []).map(explainWarning),
     ...machine.faults.filter(({ kind }) => !isSick || !NEEDS_MEMBER.includes(kind)).map(explainFault),
     isSick && hasFullDisk(toMachineFacts(machine)) ? undefined : checkDisk(machine),
   ];
@@ -292,6 +301,27 @@ function explainFault({ kind, problem, advice }: MachineFault): Cause {
     predicate: `${text}: ${problem}`,
     advice: advice ?? (kind === "backup" ? REPAIR_BACKUPS : SEE_LOG),
   };
+}
+
+function explainWarning({ problem, advice = SEE_LOG, ignoresRevoked }: StartWarning): Cause {
+  return ignoresRevoked
+    ? { code: "revoked_ignored", predicate: `does not reject revoked certificates: ${problem}`, advice }
+    : { code: "unsafe_start", predicate: `has started in spite of a problem: ${problem}`, advice };
+}
+
+/** Warns if users are enabled on an etcd in which they can escape their permissions. */
+function checkUsers(machines: readonly AnsweringMachine[]): readonly Finding[] {
+  if (!machines.some(({ member }) => member?.hasUsers)) return [];
+  return findCauses(machines, (machine) => {
+    const version = getEtcdVersion(machine);
+    const fixed = version && findReleaseForUsers(version);
+    if (!fixed) return undefined;
+    return {
+      code: "users_unconfined",
+      predicate: `has etcd ${version}, in which a client can read and delete keys that its user may not`,
+      advice: `install etcd ${fixed} or later, and run \`quorate restart\`; until then, revoke a leaked certificate instead of deleting its user (see \`quorate docs reference/security users\`)`,
+    };
+  });
 }
 
 /** Explains why a machine with data is not a member. */
@@ -350,9 +380,9 @@ function checkDisk(machine: AnsweringMachine): Cause | undefined {
 }
 
 export const REPAIR_BACKUPS =
-  "repair that, and run `quorate backup now`; if you change the destination or its AWS_ variables, restart `quorate join` first";
+  "repair that, and run `quorate backup now`; if you change the destination or its AWS_ variables, run `quorate restart` first";
 const SWITCH_ON =
-  "restart `quorate join` with --backup-to and its destination; if you want no backups, use `--backup-to none`";
+  "set --backup-to to its destination, or to `none` if you want no backups, and run `quorate restart`";
 
 /**
  * Checks each member's backups from its own status. The report is only needed to notice that the backups have stopped

@@ -103,9 +103,9 @@ function chooseStep(view: ClusterStatus, holders: Holders, lacksBackup: boolean)
   const obstacle = findObstacle(view, holders);
   if (obstacle !== undefined) return decide([], `No step is safe now, because ${obstacle}.`);
   if (remaining.length === 0) return { ...decide([], DONE), step: "done" };
-  const restart = `restart ${remaining.join(", ")}${remaining.length > 1 ? ", one at a time," : ""}`;
-  if (step === 1) return decide([1], `Step 1 is safe now: ${restart} with ${BOTH_JOIN_URLS}.`);
-  const dropOld = `${restart} without QUORATE_PREVIOUS_JOIN_URL`;
+  const restart = `on ${remaining.join(", ")}, and run \`quorate restart\``;
+  if (step === 1) return decide([1], `Step 1 is safe now: put ${BOTH_JOIN_URLS} ${restart}.`);
+  const dropOld = `remove QUORATE_PREVIOUS_JOIN_URL ${restart}`;
   if (step === 3) return lacksBackup ? decide([], NO_BACKUP) : decide([3], `Step 3 is safe now: ${dropOld}.`);
   if (lacksBackup) return decide([2], MOVE_APPLICATIONS, NO_BACKUP);
   return decide([2, 3], MOVE_APPLICATIONS, `Step 3 is safe once they have all moved: ${dropOld}.`);

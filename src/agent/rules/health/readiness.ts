@@ -72,7 +72,7 @@ const DATA_OBSTACLES = {
 } as const;
 
 /** A smaller cluster needs every voter for its quorum. */
-const VOTERS_MIN = 3;
+export const VOTERS_MIN = 3;
 
 export interface StopEvidence {
   /** The machine that is asked, which need not be a member. */
@@ -84,7 +84,7 @@ export interface StopEvidence {
   }[];
 }
 
-interface StopVerdict extends Readiness {
+export interface StopVerdict extends Readiness {
   /** Set if the only obstacle is that a voter has not applied this index yet. */
   readonly awaitedIndex?: number;
 }

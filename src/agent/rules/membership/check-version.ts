@@ -8,7 +8,7 @@ import { EnvironmentError, type Problem, RefusedError } from "#lib/errors.ts";
  * Earlier releases of 3.5 leave a promoted member marked as a learner in their database, which is where 3.6 reads the
  * members from. Source: etcd issues 19557 and 20793.
  */
-const SAFE_PATCH_OF_35 = 26;
+export const SAFE_PATCH_OF_35 = 26;
 export const PATCH_FIRST = `update every member to 3.5.${SAFE_PATCH_OF_35} or later first, and only then to 3.6`;
 const STEPWISE = "upgrade the cluster one minor version at a time (see `quorate docs cluster/upgrade`)";
 

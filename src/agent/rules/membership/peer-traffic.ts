@@ -7,7 +7,7 @@ import { isServing, type MemberStatus } from "../machine-status.ts";
 
 /** Extracts all lines of interest in one pass, because a page has up to 200 KB and is read every few seconds. */
 const WANTED_LINES =
-  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_mvcc_(?:current|compact)|network_peer_(?:received|sent|round_trip_time_seconds_sum)).*/g;
+  /\netcd_(?:server_(?:id|is_leader|has_leader|version|proposals|quota)|mvcc_db|disk_defrag|debugging_(?:auth|mvcc_current|mvcc_compact)|network_peer_(?:received|sent|round_trip_time_seconds_sum)).*/g;
 
 export interface PeerTraffic {
   /** Whether it claims to lead, and serves. A leader whose disk hangs never takes its claim back. */
@@ -36,6 +36,7 @@ export function parseMemberMetrics(page: string, id: string): MemberStatus | und
     isDefragmenting: readGauge(metrics, "etcd_disk_defrag_inflight") === 1 || undefined,
     compactRevision: readGauge(metrics, "etcd_debugging_mvcc_compact_revision"),
     revision: readGauge(metrics, "etcd_debugging_mvcc_current_revision"),
+    authRevision: readGauge(metrics, "etcd_debugging_auth_revision"),
     appliedIndex: readGauge(metrics, "etcd_server_proposals_applied_total"),
     traffic: {
       receivedBytes: readSeries(metrics, "etcd_network_peer_received_bytes_total", "From"),

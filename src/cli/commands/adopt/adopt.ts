@@ -46,7 +46,7 @@ const NO_ENDPOINTS = "--endpoints is missing: set it to a member's client URL, s
 const AFTER_ADOPTION =
   "Next, restart one member at a time as `quorate join -- etcd …` or `quorate join -- quorate node …`, with its data, " +
   "its settings, and the join URL in QUORATE_JOIN_URL. These members keep the token up to date.";
-const AFTER_ROTATION_START = `Next, restart one machine at a time with ${BOTH_JOIN_URLS}. With the same two variables, \`quorate status\` says which step is safe.`;
+const AFTER_ROTATION_START = `Next, put ${BOTH_JOIN_URLS} on every machine and in this shell, and run \`quorate restart\`. \`quorate status\` then says which step is safe.`;
 
 export const adopt = defineCommand({
   flags: ADOPT_FLAGS,

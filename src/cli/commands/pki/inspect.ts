@@ -38,7 +38,7 @@ export const pkiInspect = defineCommand({
 });
 
 function describe(
-  { file, subject, issuer, usages, names, notAfter, faults }: CertificateReport,
+  { file, subject, issuer, serial, usages, names, notAfter, faults }: CertificateReport,
   now: Date,
 ): string {
   const kind = usages === "authority" ? "authority" : usages.join(" and ");
@@ -47,6 +47,7 @@ function describe(
     `${file}: ${kind} ${subject}`,
     ...(names.length === 0 ? [] : [`  for ${names.join(", ")}`]),
     `  signed by ${issuer === subject ? "itself" : issuer}`,
+    `  serial number ${serial}`,
     `  valid until ${formatUtcDay(notAfter)}${days < 0 ? "" : `, ${plural(days, "day")} left`}`,
     ...faults.map(({ what, fix }) => `  problem: the certificate ${what}\n    fix: ${fix}`),
   ];

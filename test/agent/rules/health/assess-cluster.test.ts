@@ -517,7 +517,7 @@ describe("the status of a machine in a cluster that has a quorum", () => {
       "backup_failed",
       { faults: [{ problem: "it broke", kind: "backup" }] },
       "follower healthy",
-      /it broke; .*quorate backup now.*restart `quorate join`/,
+      /it broke; .*quorate backup now.*`quorate restart`/,
     ],
     ["port_closed", { faults: [{ ...fault, kind: "port" }] }, "follower healthy", /it broke/],
     ["certificate_expired", withCertificate(0, NOW - 1), "follower healthy", /peer.pem.*renew/],

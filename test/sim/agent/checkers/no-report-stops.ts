@@ -14,14 +14,14 @@ const NAME = "no-report-stops";
  */
 const START_MS = 75_000;
 
-export function checkKill({ host, data, killDueAtMs }: EtcdMember): void {
+export function checkKill({ host, data, killDueAtMs, isShuttingDown }: EtcdMember): void {
   const { world } = host;
   if (world.isReplaced(data.cluster) && host.volume.state.attempts.length === 0)
     world.states.add("member fenced");
   // An abort counts only once it is durable.
   const isFrozen = host.syncedState?.attempts.some(({ id }) => world.recoveries.has(id));
   world.check(
-    mayBeDown(host) || isFrozen || killDueAtMs === world.time.now,
+    mayBeDown(host) || isFrozen || isShuttingDown || killDueAtMs === world.time.now,
     NAME,
     `${host.name} stops its member without a reason`,
   );

@@ -33,6 +33,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       });
     },
     findProxyVariable: () => (host.has("proxied") ? "HTTP_PROXY" : undefined),
+    findRevocationGap: () => undefined,
     async start({ initial, liftsQuota }) {
       world.check(
         host.portHolder !== process,

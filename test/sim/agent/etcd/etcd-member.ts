@@ -34,6 +34,7 @@ export class EtcdMember implements MemberProcess {
   isReady = false;
   hasForeignKeys = false;
   isDefragmenting = false;
+  isShuttingDown = false;
   quotaBytes: number | undefined;
   /** Whether it has just been added, and so knows its peers without a log. */
   isNew = false;
@@ -144,7 +145,13 @@ export class EtcdMember implements MemberProcess {
   }
 
   async shutDown(): Promise<MemberExit> {
-    await this.#agent.sleep(100);
+    const { host, data } = this;
+    this.isShuttingDown = true;
+    // A member that hangs only ends when its service manager loses patience.
+    await this.#agent.sleep(host.has("hangs") ? 45_000 : 100);
+    const voters = listVoters(data.applied);
+    const successor = this.#listPeers().find((peer) => voters.some(({ id }) => id === peer.id));
+    if (this.isLeader) successor?.campaign(true);
     this.data.flushed = this.data.applied;
     this.exit(0);
     return this.exited;

@@ -1,0 +1,20 @@
+/** Asks the operator before a command changes a cluster. */
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { readNextLine } from "#tools/ctl/input.ts";
+
+/** @throws RefusedError with this code, unless the operator types "yes". */
+export async function confirmPlan(code: ErrorCode): Promise<void> {
+  if ((await promptUser('Type "yes" to continue: ')) === "yes") return;
+  throw new RefusedError(code, "the plan was not accepted, and nothing was changed", {
+    advice: "in a script, add --yes",
+  });
+}
+
+export async function promptUser(question: string): Promise<string> {
+  process.stderr.write(toPrintable(question));
+  const answer = await readNextLine();
+  if (!process.stdin.isTTY) process.stderr.write("\n");
+  return answer.trim();
+}
