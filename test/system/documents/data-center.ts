@@ -2,6 +2,7 @@
 import { appendFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect } from "vitest";
+import { must } from "#lib/assert.ts";
 import { QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
@@ -102,6 +103,12 @@ systemctl enable --now etcd 2> /dev/null; systemctl is-active etcd`;
     };
   };
   return { operator: createTerminal("operator", () => desk), s3, release, boot };
+}
+
+/** Returns a section of a page, with its subsections. */
+export function findSection(page: string, title: string): string {
+  const section = page.split(/^## /m).find((text) => text.startsWith(title));
+  return must(section, () => `the page has no section "${title}"`);
 }
 
 function createTerminal(name: string, getShell: () => Shell): Terminal {

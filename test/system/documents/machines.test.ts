@@ -5,7 +5,6 @@ import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { must } from "#lib/assert.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, probeMachines } from "#test/support/lab/machine.ts";
@@ -13,7 +12,7 @@ import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { equippedServers } from "#test/support/lab/server.ts";
 import { extractCommands } from "#test/support/lab/typed.ts";
-import { type Host, openDataCenter, type Terminal } from "./data-center.ts";
+import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, "../../..", file), "utf8");
@@ -89,13 +88,8 @@ test("the guide's cluster is restored, heals, survives a new secret, and rejects
   await fourth.type(`systemctl show -P ExecMainStatus -P SubState quorate-member | sort${WAIT}`, "4\nfailed");
 });
 
-function findSection(page: string, title: string): string {
-  const section = page.split(/^## /m).find((text) => text.startsWith(title));
-  return must(section, () => `the page has no section "${title}"`);
-}
-
 /**
- * Replaces the secret, and checks that the application can write after every restart and loses no write. Returns the
+ * Replaces the secret, and checks that the application can write after each round of restarts and loses no write. Returns the
  * new join URL.
  */
 async function replaceSecret(operator: Terminal, hosts: readonly Host[]): Promise<string> {
@@ -103,23 +97,19 @@ async function replaceSecret(operator: Terminal, hosts: readonly Host[]): Promis
     operator.follow(
       findSection(ROTATION, title).replaceAll("infra3", "infra4").replace("1 old backup", "… old backup…"),
     );
-  const restartEach = async (edit: string): Promise<void> => {
-    for (const host of hosts) {
-      await host.type(`sed -i '${edit}' ${SETTINGS}; systemctl restart quorate-member`);
-      await operator.type("BEFORE=$(wc -l < acknowledged)");
-      await operator.type(`quorate status | grep -E 'Step . is safe now|Every machine'${WAIT}`, "…");
-      await operator.type(`test $(wc -l < acknowledged) -gt $BEFORE${WAIT}`);
-    }
+  const takeStep = async (title: string, edit: string): Promise<void> => {
+    for (const host of hosts) await host.type(`sed -i '${edit}' ${SETTINGS}`);
+    await follow(title);
+    await operator.type("BEFORE=$(wc -l < acknowledged)");
+    await operator.type(`test $(wc -l < acknowledged) -gt $BEFORE${WAIT}`);
   };
   await operator.type(WRITER);
   await follow("Create the new join URL");
   const newUrl = await operator.read("echo $NEW");
-  await restartEach(`s,^QUORATE_JOIN_URL=,&${newUrl}\\nQUORATE_PREVIOUS_JOIN_URL=,`);
-  await follow("Step 1");
+  await takeStep("Step 1", `s,^QUORATE_JOIN_URL=,&${newUrl}\\nQUORATE_PREVIOUS_JOIN_URL=,`);
   await follow("Step 2");
   await operator.type("cp app.env next.env && mv next.env live.env");
-  await restartEach("/PREVIOUS/d");
-  await follow("Step 3");
+  await takeStep("Step 3", "/PREVIOUS/d");
   await follow("Delete the old token");
   await operator.type("touch stop; wait; wc -l acknowledged failed; cat writer.log", "…");
   await operator.type("comm -23 <(sort acknowledged) <(quorate ctl get --prefix --keys-only w/ | sort)");

@@ -1,0 +1,152 @@
+/**
+ * Follows "Change a setting or upgrade a cluster" and "Revoke a certificate" on clean Debian machines with systemd and
+ * the .deb, while an application writes. Run it with `--silent=false` to see the longest pause of each change.
+ */
+import { copyFileSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { etcd36, etcd37, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { probeMachines } from "#test/support/lab/machine.ts";
+import { UNSHARE } from "#test/support/lab/namespace.ts";
+import { seaweedfs } from "#test/support/lab/s3.ts";
+import { equippedServers } from "#test/support/lab/server.ts";
+import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
+
+const ROOT = join(import.meta.dirname, "../../..");
+const PREVIOUS = join(ROOT, ".cache/previous-release/release");
+const PRODUCTION = readFileSync(join(ROOT, "docs/cluster/production.md"), "utf8");
+const GUIDE = findSection(readFileSync(join(ROOT, "docs/cluster/upgrade.md"), "utf8"), "With a join URL");
+const NEEDED = requireBoth(
+  requireBoth(equippedServers, seaweedfs),
+  requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
+);
+/** An etcd from 3.5.26 on. Debian's is older, so without this one, the test does not upgrade etcd. */
+const PATCHED_ETCD = process.env["ETCD_35_PATCHED"];
+const SETTINGS = "/etc/quorate/member.env";
+const WAIT = "   # repeat until ready";
+/** A client that knows every endpoint and retries. It logs each key with the milliseconds that its write took. */
+const WRITER = `cp app.env live.env; touch acknowledged
+for ((i = 0; ; i++)); do
+  [ ! -e stop ] || break
+  start=$(date +%s%3N)
+  until (. ./live.env; ETCDCTL_COMMAND_TIMEOUT=1s etcdctl put w/$i x) > /dev/null 2>> writer.log; do :; done
+  echo w/$i $(($(date +%s%3N) - start)) >> acknowledged
+  sleep 0.1
+done &`;
+
+test("a cluster of 0.4 is upgraded, gets new settings and a new etcd, and revokes a certificate", {
+  timeout: 1_500_000,
+}, async (context) => {
+  if (!existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
+  const [lab, [[cgroup, weed]]] = openLab(context, NEEDED);
+  const { operator, boot } = await openDataCenter(lab, cgroup, weed);
+  const hosts = await Promise.all([boot(1), boot(2), boot(3)]);
+  const onAll = async (command: string): Promise<void> => {
+    for (const host of hosts) await host.type(command, "…");
+  };
+  /** Copies a file to where the machines see it. */
+  const provide = (source: string, name: string): string => {
+    copyFileSync(source, join(lab.dir, name));
+    return join(lab.dir, name);
+  };
+  const restart = (expected = ""): Promise<void> =>
+    operator.type("quorate restart --yes", `…${expected}…Done: …`);
+
+  await operator.follow(findSection(PRODUCTION, "Create a join URL"));
+  const joinUrl = await operator.read("echo $QUORATE_JOIN_URL");
+  const oldPackage = readdirSync(PREVIOUS).find((file) => file.endsWith(".deb")) ?? "";
+  await onAll(`apt-get install -y ${provide(join(PREVIOUS, oldPackage), "previous.deb")}`);
+  await onAll(`printf '%s\\n' QUORATE_JOIN_URL=${joinUrl} QUORATE_REPLACE_AFTER=5m > ${SETTINGS}`);
+  await onAll("systemctl enable --now quorate-member");
+  await operator.type(`quorate status${WAIT}`, "…is healthy.…");
+  await operator.follow(findSection(PRODUCTION, "Connect an application"));
+  await operator.type(WRITER);
+
+  await measure(operator, "upgrade quorate from 0.4", async () => {
+    await onAll("apt-get install -y ./quorate_*.deb");
+    await restartByHand(operator, hosts);
+  });
+
+  await measure(operator, "raise the quota", async () => {
+    const at = GUIDE.indexOf("Then run `quorate restart`");
+    for (const host of hosts) await host.follow(GUIDE.slice(0, at));
+    await operator.follow(GUIDE.slice(at));
+  });
+
+  await measure(operator, "a broken setting, and its repair", async () => {
+    await onAll(`echo ETCD_HEARTBEAT_INTERVAL=soon >> ${SETTINGS}`);
+    await operator.type("! quorate restart --yes", '…Stopped, with 2 machines to go…has failed: …"soon"…');
+    await operator.type("quorate status | grep -c 'healthy  '", "2");
+    await onAll(`sed -i /HEARTBEAT/d ${SETTINGS}`);
+    await restart(" down ");
+  });
+
+  await measure(operator, "revoke a certificate", async () => {
+    await operator.type("cp -r app leaked");
+    const printed = await operator.read("quorate credentials --name app --dir app --rekey > app.env");
+    await onAll(`echo QUORATE_REVOKED=${/add (\w+) to QUORATE_REVOKED/.exec(printed)?.[1]} >> ${SETTINGS}`);
+    // Each machine runs the command at the same time, as Ansible would.
+    await Promise.all(hosts.map((host) => host.type("quorate restart --yes", "…Done: …")));
+    for (const { address } of hosts) {
+      const get = (dir: string): string =>
+        `curl -sS --cacert ${dir}/ca.pem --cert ${dir}/cert.pem --key ${dir}/key.pem https://${address}:2379/version`;
+      await operator.type(`! ${get("leaked")}`, "curl: (…");
+      await operator.type(get("app"), '{"etcdserver":…');
+    }
+  });
+
+  await operator.type(
+    "quorate status | grep Next",
+    "Next upgrade: Every member needs etcd 3.5.26 or later before 3.6.",
+  );
+  const newer = requireBoth(etcd36, etcd37);
+  if (PATCHED_ETCD !== undefined && newer.type === "found") {
+    const install = (etcd: string): Promise<void> =>
+      onAll(`install ${provide(etcd, "etcd")} /usr/local/bin/etcd`);
+    const [{ etcd: version36 }, { etcd: version37 }] = newer.value;
+    await install(version36);
+    await operator.type(
+      "! quorate restart --yes",
+      "…cannot restart: …update every member to 3.5.26 or later first…",
+    );
+    for (const [name, etcd] of Object.entries({ "3.5": PATCHED_ETCD, "3.6": version36, "3.7": version37 }))
+      await measure(operator, `upgrade to etcd ${name}`, async () => {
+        if ((await operator.read("quorate status | grep Next")).includes("once more")) await restart();
+        await install(etcd);
+        await restart(`etcd is now ${name}.`);
+      });
+  }
+
+  await operator.type("touch stop; wait; ! quorate status | grep -E '^(warning|error):'");
+  const lost = await operator.read(
+    "comm -23 <(cut -d ' ' -f 1 acknowledged | sort) <(quorate ctl get --prefix --keys-only w/ | sort) | wc -l",
+  );
+  expect(lost).toBe("0");
+});
+
+/** Makes a change, and prints how long it took, and how long the application had to wait at most. */
+async function measure(operator: Terminal, name: string, change: () => Promise<void>): Promise<void> {
+  const startMs = performance.now();
+  await operator.type("BEFORE=$(wc -l < acknowledged)");
+  await change();
+  await operator.type("AFTER=$(wc -l < acknowledged)");
+  await operator.type(`test $(wc -l < acknowledged) -gt $AFTER${WAIT}`);
+  const lines = await operator.read("tail -n +$((BEFORE + 1)) acknowledged | cut -d ' ' -f 2");
+  const times = lines.split("\n").map(Number);
+  expect(times.length).toBeGreaterThan(1);
+  const seconds = Math.round((performance.now() - startMs) / 1000);
+  console.log(`${name}: ${seconds} s, ${times.length} writes, the slowest took ${Math.max(...times)} ms`);
+}
+
+/** Runs `quorate restart`, and restarts each machine when the command asks for that. */
+async function restartByHand(operator: Terminal, hosts: readonly Host[]): Promise<void> {
+  await operator.type("quorate restart --yes > restart.log 2>&1 & RESTART=$!");
+  const readAsked = "grep -o 'on infra. now' restart.log | uniq";
+  for (let count = 1; count <= hosts.length; count++) {
+    await operator.type(`${readAsked} | wc -l${WAIT}`, String(count));
+    const asked = await operator.read(`${readAsked} | tail -1 | tr -dc 0-9`);
+    await hosts[Number(asked) - 1]?.type("systemctl restart quorate-member");
+  }
+  await operator.type("wait $RESTART; cat restart.log", "…quorate is now …Done: …");
+}
