@@ -18,7 +18,7 @@ import {
   requireBoth,
 } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
-import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { type Finished, type Lab, openLab } from "#test/support/lab/lab.ts";
 
 const EXIT_RESTART = 5;
 const RESTART = ["restart", "--yes", "--min-ready=1s"];
@@ -53,6 +53,12 @@ class Unit {
   async #supervise({ name, program }: DefaultMachine): Promise<void> {
     if ((await program.exited).code === EXIT_RESTART) this.machine = this.#start(name);
   }
+}
+
+/** Runs `quorate restart`, which may take longer than `operate` waits for a command. */
+async function restart(cluster: DefaultCluster, ...flags: string[]): Promise<Finished> {
+  const command = cluster.startCommand(...RESTART, ...flags);
+  return { ...(await command.exited), output: command.output };
 }
 
 function setAll(units: readonly Unit[], env: Readonly<Record<string, string>>): void {
@@ -91,7 +97,7 @@ test.for([
 
     // The spare is forgotten, as the template for new machines often is.
     setAll(members, { ETCD_QUOTA_BACKEND_BYTES: "100000000" });
-    const results = await Promise.all(members.map(() => cluster.operate(...RESTART)));
+    const results = await Promise.all(members.map(() => restart(cluster)));
     for (const result of results) expectExit(result, 0, /Done: restarted a, b, c and spare/);
     expect(units.map(({ starts }) => starts)).toEqual([2, 2, 2, 2]);
     const { findings } = await awaitFindings(cluster, ["settings_differ"]);
@@ -101,12 +107,12 @@ test.for([
     await awaitHealthy(cluster);
 
     setAll(units, { ETCD_QUOTA_BACKEND_BYTES: "8G" });
-    expectExit(await cluster.operate(...RESTART), 1, /[abc] has failed: .*"8G"/);
+    expectExit(await restart(cluster), 1, /[abc] has failed: .*"8G"/);
     expect(units.filter(({ starts }) => starts > 2)).toHaveLength(1);
     expectExit(await put("greeting", "hello"), 0, /OK/);
 
     setAll(units, { ETCD_QUOTA_BACKEND_BYTES: "200000000" });
-    expectExit(await cluster.operate(...RESTART), 0, /RESTARTS\n[abc] +down /);
+    expectExit(await restart(cluster), 0, /RESTARTS\n[abc] +down /);
     expect((await awaitHealthy(cluster)).findings).toEqual([]);
   },
 );
@@ -140,8 +146,8 @@ test.for([
     expect(await findAdmitted(unit.machine, "leaked")).toEqual([true, true]);
 
     setAll([unit], { QUORATE_REVOKED: serial });
-    expectExit(await cluster.operate(...RESTART), 1, /1 voter .*--force/);
-    expectExit(await cluster.operate(...RESTART, "--force"), 0, new RegExp(`--revoked is now ${serial}`));
+    expectExit(await restart(cluster), 1, /1 voter .*--force/);
+    expectExit(await restart(cluster, "--force"), 0, new RegExp(`--revoked is now ${serial}`));
     const proxy = cluster.start("proxy", { flags: ["--discovery-fallback=proxy", `--revoked=${serial}`] });
     for (const machine of [unit.machine, proxy]) {
       await expect.poll(() => findAdmitted(machine, "app")).toEqual([true, true]);
@@ -162,11 +168,7 @@ test("a restart stops at a member whose etcd would ignore the revoked certificat
   await awaitHealthy(cluster);
   const etcdFlags = [`--listen-client-http-urls=https://${unit.machine.address}:2381`];
   unit.settings = { etcdFlags, env: { QUORATE_REVOKED: "1234" } };
-  expectExit(
-    await cluster.operate(...RESTART, "--force"),
-    1,
-    /a runs, but --revoked has no effect, .*3\.5\.32/,
-  );
+  expectExit(await restart(cluster, "--force"), 1, /a runs, but --revoked has no effect, .*3\.5\.32/);
   expect((await awaitFindings(cluster, ["revoked_ignored"])).state).toBe("degraded");
 });
 
