@@ -14,6 +14,8 @@ const ALONE = /(?<![0-9a-f])[0-9a-f]{49,}(?![0-9a-f/])/gi;
  * than a folder name.
  */
 const BESIDE_URL = /[0-9a-f]{49,}/gi;
+/** An access key's secret, which does not belong in a bucket's URL, but is a likely thing to try. */
+const IN_S3_URL = /(s3:\/\/[^\s/:@]{1,200}:)[^\s@]{1,200}(?=@)/gi;
 /** The flags whose value can hold a password. That includes `--user`, which can be `NAME:PASSWORD`. */
 const LOGIN_FLAG = /^--?(?:user|[\w-]*password)$/;
 
@@ -30,7 +32,9 @@ export function hideUrlSecrets(text: string): string {
  * because a user may have pasted a secret in the wrong place.
  */
 export function hideSecrets(text: string): string {
-  return hideUrlSecrets(text).replaceAll(hasJoinSecret(text) ? BESIDE_URL : ALONE, "SECRET");
+  return hideUrlSecrets(text)
+    .replaceAll(hasJoinSecret(text) ? BESIDE_URL : ALONE, "SECRET")
+    .replaceAll(IN_S3_URL, "$1SECRET");
 }
 
 /** Hides secrets in a command line, and also the value of each flag that can hold a password. */

@@ -113,6 +113,11 @@ test.for([
 
     setAll(units, { ETCD_QUOTA_BACKEND_BYTES: "200000000" });
     expectExit(await restart(cluster), 0, /RESTARTS\n[abc] +down /);
+
+    setAll(units, { ETCD_QUOTA_BACKEND_BYTES: "8192" });
+    const [, full] = expectExit(await restart(cluster), 1, /database of ([abc]) now uses \d+% of its quota/);
+    setAll(units, { ETCD_QUOTA_BACKEND_BYTES: "200000000" });
+    expectExit(await restart(cluster, `--name=${full}`), 0, /Done/);
     expect((await awaitHealthy(cluster)).findings).toEqual([]);
   },
 );

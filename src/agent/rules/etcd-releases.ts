@@ -3,7 +3,7 @@
  * Source: etcd's changelogs.
  */
 
-import type { Problem } from "#lib/errors.ts";
+import { type Problem, RefusedError } from "#lib/errors.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import { getEtcdVersion } from "./health/compare-settings.ts";
 import type { MachineStatus } from "./machine-status.ts";
@@ -91,12 +91,27 @@ export function adviseUpgrade(machines: readonly MachineStatus[]): string | unde
       ? `Every member needs etcd 3.5.${SAFE_PATCH_OF_35} or later before 3.6.`
       : "etcd 3.6 is safe next, unless you use the v2 API.";
   if (oldest !== 6) return undefined;
-  // A member takes a snapshot when it starts in a cluster of 3.6. Until then, 3.7 would crash on the entries of 3.5.
-  const lacksSnapshot = machines.some(({ data, programVersion }) => {
-    const { hasV2Entries, clusterVersion = "" } = data?.format ?? {};
-    return !programVersion?.isNode && hasV2Entries && (parseMinor(clusterVersion) ?? 0) < 6;
-  });
-  return lacksSnapshot
+  return machines.some(lacksSnapshot)
     ? "Run `quorate restart` once more before you install etcd 3.7."
     : "etcd 3.7 is safe next, once you have renamed any --experimental- flags.";
+}
+
+/** Throws if the installed program would crash on the data of a member that is running. @throws RefusedError incompatible */
+export function checkUpgrade(machine: MachineStatus, installed: ProgramVersion | undefined): void {
+  const isAfter36 = installed !== undefined && !installed.isNode && (parseMinor(installed.own) ?? 0) > 6;
+  if (isAfter36 && lacksSnapshot(machine))
+    throw new RefusedError(
+      "incompatible",
+      `etcd ${installed.own} would crash on the log entries of etcd 3.5`,
+      {
+        advice: "install etcd 3.6 again, run `quorate restart` once more, and only then upgrade",
+      },
+    );
+}
+
+/** A member takes a snapshot when it starts in a cluster of 3.6. Until then, 3.7 would crash on the entries of 3.5. */
+function lacksSnapshot(machine: MachineStatus): boolean {
+  const { hasV2Entries = false, clusterVersion = "" } = machine.data?.format ?? {};
+  const runs36 = parseMinor(getEtcdVersion(machine) ?? "") === 6;
+  return runs36 && hasV2Entries && (parseMinor(clusterVersion) ?? 0) < 6;
 }

@@ -138,6 +138,6 @@ export class ExitErrorFinder {
 /** Returns the message and the error. It drops all other fields, which may hold a client's keys and values. */
 function extractMessage(line: string): string {
   const [text = "", consoleFields = ""] = line.replace(PREFIX, "").split("\t");
-  const { msg = text, error } = parseJsonObject(text) ?? parseJsonObject(consoleFields) ?? {};
+  const { msg = text, panic, error = panic } = parseJsonObject(text) ?? parseJsonObject(consoleFields) ?? {};
   return typeof error === "string" ? `${String(msg)}: ${error}` : String(msg);
 }

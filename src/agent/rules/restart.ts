@@ -6,6 +6,8 @@
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { formatQuotaShare, getQuotaShare } from "#wire/health/check-space.ts";
 import { type ClusterStatus, findMembership } from "./health/cluster-status.ts";
 import {
   assessServing,
@@ -173,7 +175,7 @@ export function findAgain(
 
 /** Returns why the command must not go on after this machine's restart, if there is a reason. */
 export function findRestartFailure(before: MachineStatus, now: MachineStatus): Problem | undefined {
-  const { name, failure, data, activity, warnings = [] } = now;
+  const { name, failure, data, member, activity, warnings = [] } = now;
   if (failure !== undefined)
     return {
       problem: `${name} has failed: ${failure.problem}`,
@@ -183,6 +185,12 @@ export function findRestartFailure(before: MachineStatus, now: MachineStatus): P
     return {
       problem: `${name} has come back without its member's data, and waits to join as a new member`,
       advice: "unless you meant that, correct ETCD_DATA_DIR there, and run the command again",
+    };
+  // Such a member looks healthy, but its first write raises the NOSPACE alarm for the whole cluster.
+  if (before.member && getQuotaShare(before.member) < 1 && member && getQuotaShare(member) >= 1)
+    return {
+      problem: `the database of ${name} now uses ${formatQuotaShare(member)}, which blocks the cluster's writes`,
+      advice: `raise ETCD_QUOTA_BACKEND_BYTES, which counts bytes, on every machine, and begin with \`quorate restart --name ${quoteForShell(name)}\``,
     };
   // A warning that the machine already had must not keep an urgent change from the other machines.
   const warning = warnings.find(({ problem }) => !before.warnings?.some((old) => old.problem === problem));

@@ -6,6 +6,7 @@
 import { EnvironmentError, isExpectedError, type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
+import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { findMachines, type MachineHints } from "../api/find-machines.ts";
@@ -87,9 +88,15 @@ class RollingRestart {
     while (this.#pending.length > 0) await this.#restartNext();
     const last = await this.#awaitQuorum();
     print(`Done: restarted ${joinNames(planned.map(({ name }) => name))}.`);
-    for (const { problem } of compareSettings(last.machines)) print(`Warning: ${problem}`);
     for (const { name, warnings = [] } of last.machines)
       for (const { problem } of warnings) print(`Warning: on ${name}, ${problem}`);
+    const differences = compareSettings(last.machines);
+    // A script must notice a revocation that has missed a machine. With --name, the others may still be to come.
+    const error = differences.find(
+      ({ severity }) => severity === "error" && this.#request.name === undefined,
+    );
+    for (const each of differences) if (each !== error) print(`Warning: ${each.problem}`);
+    if (error !== undefined) throw this.#stop(error);
   }
 
   /** Surveys the machines, and waits a while for silent members. */
@@ -126,7 +133,7 @@ class RollingRestart {
         problem: `it is still not the turn of ${now.name} ${waited}: ${obstacle}`,
         advice: this.#request.force
           ? undefined
-          : "see `quorate status`; if the cluster may lose its quorum for a moment, add --force",
+          : `see \`quorate status\`; if the cluster may lose its quorum for a moment, run \`quorate restart --force --name ${quoteForShell(now.name)}\``,
       });
     }
   }
@@ -152,10 +159,11 @@ class RollingRestart {
         return print([`${now.name} is back`, ...describeChanges(before, now)].join("; "));
       }
       ready = undefined;
-      if (clock.now() - startMs >= EXPLAIN_MS) this.#show(`Waiting: ${absence}`);
+      const { problem = absence, advice } = (now && this.#findCause(now, view)) ?? {};
+      if (clock.now() - startMs >= EXPLAIN_MS) this.#show(`Waiting: ${problem}`);
       if (clock.now() >= untilMs)
         throw this.#stop(
-          { problem: `${before.name} is not back after ${formatDuration(timeoutMs)}: ${absence}` },
+          { problem: `${before.name} is not back after ${formatDuration(timeoutMs)}: ${problem}`, advice },
           before,
         );
     }
@@ -234,6 +242,16 @@ class RollingRestart {
   /** Pauses with jitter, so that two commands whose machines have backed off for each other do not collide again. */
   #pause(): Promise<void> {
     return this.#io.clock.sleep(POLL_MS * (0.5 + this.#io.random()));
+  }
+
+  /** Returns the first error that `quorate status` would show for this machine. */
+  #findCause({ name }: AnsweringMachine, view: ClusterStatus): Problem | undefined {
+    const { findings } = assessCluster(view, this.#hints?.value ?? {});
+    return findings.find(
+      ({ code, severity, machines }) =>
+        // While a revocation spreads, the machines are meant to differ.
+        severity === "error" && code !== "revoked_differs" && machines.includes(name),
+    );
   }
 
   /** Returns the error that says what `quorate status` would say first. */

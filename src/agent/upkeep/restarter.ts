@@ -5,6 +5,7 @@ import { raceWithAbort, withConnection, withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import type { MemberProcess, OpenCluster } from "../machine.ts";
 import type { RestartOrder, RestartResult } from "../rules/agent-api.ts";
+import { checkUpgrade } from "../rules/etcd-releases.ts";
 import { type MachineStatus, toMemberEvidence } from "../rules/machine-status.ts";
 import { listMemberPeerUrls } from "../rules/members.ts";
 import { checkVersion } from "../rules/membership/check-version.ts";
@@ -97,8 +98,9 @@ export class Restarter {
     if (!toMemberEvidence(own).serves) return undefined;
     try {
       const { versions, alarm } = await cluster.survey();
-      if (versions !== undefined && !versions.isDowngrading)
-        checkVersion(await this.#local.machine.member.readVersion(this.#signal), versions);
+      const installed = await this.#local.machine.member.readVersion(this.#signal);
+      if (versions !== undefined && !versions.isDowngrading) checkVersion(installed, versions);
+      checkUpgrade(own, installed);
       if (alarm !== undefined) return undefined;
       const lock = await cluster.tryLock();
       if (lock !== undefined) return lock;

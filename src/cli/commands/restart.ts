@@ -27,7 +27,8 @@ Under the packaged systemd unit, the agent exits and reads its settings again. A
 restarts its member, unless it runs with --exit-to-restart. On Kubernetes, use
 \`kubectl rollout restart\` instead.
 
-Exit codes: 0 every machine is back, 1 the restart was rejected or has stopped, 2 bad usage.
+Exit codes: 0 every machine is back, 1 the restart was rejected or has stopped, or a machine still
+accepts a revoked certificate, 2 bad usage.
 `;
 
 const DAY_MS = 86_400_000;

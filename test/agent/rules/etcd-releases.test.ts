@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { adviseUpgrade, findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
+import {
+  adviseUpgrade,
+  checkUpgrade,
+  findRevocationGap,
+  type RevocationFacts,
+} from "#agent/rules/etcd-releases.ts";
 import { makeSurvivor } from "./builders.ts";
 
 const FACTS: RevocationFacts = {
@@ -24,6 +29,16 @@ test.for([
     .split(" ")
     .map((own, at) => makeSurvivor(at + 1, { format }, { programVersion: { own } }));
   expect(adviseUpgrade(machines) ?? "").toMatch(advice ?? /^$/);
+});
+
+test("etcd 3.7 only replaces a member that has started in a cluster of 3.6", () => {
+  const upgrade = (clusterVersion: string, own: string) => (): void => {
+    const format = { clusterVersion, hasV2Entries: true, hasStaleLearners: false };
+    checkUpgrade(makeSurvivor(1, { format }, { programVersion: { own: "3.6.14" } }), { own });
+  };
+  expect(upgrade("3.5.0", "3.7.1")).toThrow("install etcd 3.6 again");
+  expect(upgrade("3.5.0", "3.6.14")).not.toThrow();
+  expect(upgrade("3.6.0", "3.7.1")).not.toThrow();
 });
 
 test("a cluster of nodes gets no advice about etcd", () => {

@@ -36,6 +36,10 @@ test.for([
     `${toJson("panic", "failed to open WAL", { error: "no space left on device" })}\npanic: failed to open WAL\n${STACK}`,
   ],
   [
+    "execute job failed: unmarshal should never fail",
+    toJson("panic", "execute job failed", { job: "server_applyAll", panic: "unmarshal should never fail" }),
+  ],
+  [
     "panic: assertion failed: Page expected to be: 3",
     `${WARNING}\npanic: assertion failed: Page expected to be: 3\n${STACK}`,
   ],

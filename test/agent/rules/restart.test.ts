@@ -154,6 +154,16 @@ test("only a new warning stops the command", () => {
   expect(findRestartFailure(warned, warned)).toBeUndefined();
 });
 
+test("a quota that has become too small stops the command, but one that was too small before does not", () => {
+  const [roomy = SPARE, full = SPARE, failed = SPARE] = makeCluster(
+    { dbBytes: 20_000, quotaBytes: 100_000 },
+    { dbBytes: 20_000, quotaBytes: 8192 },
+    FAILED,
+  );
+  expect(findRestartFailure(roomy, full)?.problem).toContain("m2 now uses 244% of its quota");
+  for (const before of [full, failed]) expect(findRestartFailure(before, full)).toBeUndefined();
+});
+
 test("a member without a quorum only counts as back if the cluster was down before", () => {
   const machines = makeCluster(LEADERLESS, FAILED, FAILED);
   const [first = SPARE] = machines;

@@ -54,3 +54,7 @@ test("random damage never names another token or an open one, and no result reve
   });
   fc.assert(property, { numRuns: 500 });
 });
+
+test("an access key's secret in a bucket's URL is hidden too", () => {
+  expect(hideSecrets('"s3://AKIA:wJalr/K7MD@bucket/etcd"')).toBe('"s3://AKIA:SECRET@bucket/etcd"');
+});

@@ -112,7 +112,12 @@ test("a cluster of 0.4 is upgraded, gets new settings and a new etcd, and revoke
     );
     for (const [name, etcd] of Object.entries({ "3.5": PATCHED_ETCD, "3.6": version36, "3.7": version37 }))
       await measure(operator, `upgrade to etcd ${name}`, async () => {
-        if ((await operator.read("quorate status | grep Next")).includes("once more")) await restart();
+        if ((await operator.read("quorate status | grep Next")).includes("once more")) {
+          await install(etcd);
+          await operator.type("! quorate restart --yes", "…cannot restart: …install etcd 3.6 again…");
+          await install(version36);
+          await restart();
+        }
         await install(etcd);
         await restart(`etcd is now ${name}.`);
       });

@@ -143,9 +143,12 @@ function checkCommand(holding: Holding): readonly Finding[] {
  * works with all the others.
  */
 function checkMachines(holders: Holders): readonly Finding[] {
-  const advice = `restart each such machine with ${BOTH_JOIN_URLS}`;
-  const report = (holding: Holding, code: HealthCode, predicate: string): readonly Finding[] =>
-    findCauses(holders[holding] ?? [], () => ({ code, predicate, advice }));
+  const report = (holding: Holding, code: HealthCode, predicate: string): readonly Finding[] => {
+    // An agent that shares no secret with the others cannot ask them for its turn.
+    const flags = code === "secret_missing" ? "--force --name NAME" : "--name NAME";
+    const advice = `give each such machine ${BOTH_JOIN_URLS}, and run \`quorate restart ${flags}\``;
+    return findCauses(holders[holding] ?? [], () => ({ code, predicate, advice }));
+  };
   const mistakes = [
     ...report(
       "swapped",

@@ -73,11 +73,7 @@ export function checkVersion(program: ProgramVersion | undefined, cluster: Clust
   throw new RefusedError(
     "incompatible",
     `this machine's etcd ${program.own} is too ${isTooOld ? "old" : "new"} for the cluster, which runs version 3.${minor}, so the cluster was not changed`,
-    {
-      advice: isTooOld
-        ? `install etcd 3.${minor} on this machine`
-        : `install etcd 3.${minor} or 3.${minor + 1} on this machine, and ${STEPWISE}`,
-    },
+    { advice: `install etcd 3.${minor} on this machine${isTooOld ? "" : `, and ${STEPWISE}`}` },
   );
 }
 

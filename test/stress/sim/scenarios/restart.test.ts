@@ -47,6 +47,18 @@ test(
 );
 
 test(
+  "a revocation that has missed a machine fails the command, unless that was only meant for one machine",
+  scenario(async ({ world, operator, m3 }) => {
+    for (const host of world.hosts) if (host !== m3) host.settings = { "--revoked": "5a93" };
+    expect(await operator.restart({ name: "m2" })).toEqual({
+      output: expect.stringContaining("Warning: m1, m3 do not reject"),
+      error: undefined,
+    });
+    expect((await operator.restart()).error?.problem).toMatch(/^m3 does not reject .*: 5a93$/);
+  }),
+);
+
+test(
   "an agent that nothing would start again stays, and restarts only its member",
   scenario(
     async ({ world, operator }) => {
