@@ -12,7 +12,6 @@ import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { AGENT_VARIABLES, OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { assert } from "#lib/assert.ts";
 import { catchRejection, EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { type FlagTable, isSwitch, mergeFlagGroups, toVariableName } from "#lib/flags/flags.ts";
@@ -82,6 +81,8 @@ export class EtcdCommand {
    * is damaged or in a file.
    */
   readonly config: NodeConfig;
+  /** With a join URL, the error in the quota or the compaction. `config` then has the defaults of both. */
+  readonly spaceError: RefusedError | undefined;
   readonly discovery: DiscoveryChoice;
   /** The flags of `quorate join` that are among etcd's settings. */
   readonly agentFlags: GivenFlags;
@@ -139,7 +140,12 @@ export class EtcdCommand {
     };
     const reads = (name: string): boolean =>
       keeps(name) && (AGENT_READ_SETTINGS.test(name) || Object.hasOwn(OWN_FLAGS, name));
-    this.config = { ...this.#parseForMember(reads, settings), discovery: url };
+    const parsed = catchRejection(() => this.#parse(reads, settings));
+    if (parsed instanceof RefusedError && !hasJoinUrl) throw parsed;
+    this.spaceError = parsed instanceof RefusedError ? parsed : undefined;
+    const readsOthers = (name: string): boolean => reads(name) && !SPACE_SETTINGS.test(name);
+    const config = parsed instanceof RefusedError ? this.#parse(readsOthers, settings) : parsed;
+    this.config = { ...config, discovery: url };
     this.#isForced = this.config.forceNewCluster && hasJoinUrl;
   }
 
@@ -211,18 +217,6 @@ export class EtcdCommand {
     }
     const { argv, environment } = this.#edit((name) => keeps(name) && name !== "config-file", {});
     return withoutAgentVariables({ argv: [...argv, `--config-file=${path}`], environment });
-  }
-
-  /**
-   * Like `#parse`, but leaves a wrong quota or compaction for the member to reject, if the machine has data and a join URL.
-   * The agent then stays, so that `quorate restart` can show the error, and can restart it once that is corrected.
-   */
-  #parseForMember(reads: (name: string) => boolean, given: SuppliedSettings): NodeConfig {
-    const strict = catchRejection(() => this.#parse(reads, given));
-    if (!(strict instanceof RefusedError)) return strict;
-    const lenient = this.#parse((name) => reads(name) && !SPACE_SETTINGS.test(name), given);
-    if (this.discovery.hasJoinUrl && existsSync(getDataPaths(lenient).snapshots)) return lenient;
-    throw strict;
   }
 
   /**

@@ -1,5 +1,7 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
+import { existsSync } from "node:fs";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { UsageError } from "#lib/errors.ts";
 import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
@@ -45,6 +47,9 @@ export function readJoinCommand(
   const { address, discovery } = flags.values;
   checkUrlKinds("quorate join", flags.typed.has("discovery") ? discovery : "", flags.values.joinUrl);
   const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
+  // A machine with data leaves this error to its member. The agent then stays, so that `quorate restart` can show the
+  // error, and can restart the machine once it is corrected.
+  if (etcd.spaceError && !existsSync(getDataPaths(etcd.config).snapshots)) throw etcd.spaceError;
   const inherited = Object.entries(mergeFlagGroups(JOIN_FLAGS)).filter(
     ([name]) => etcd.agentFlags.has(name) && !flags.given.has(name),
   );

@@ -14,9 +14,9 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 
-function read(variables: Environment, file?: string): JoinCommand {
+function read(variables: Environment, file?: string, args: readonly string[] = []): JoinCommand {
   const environment = { QUORATE_JOIN_URL: JOIN_URL, ...variables };
-  const flags = parseFlags(JOIN_FLAGS, [], environment);
+  const flags = parseFlags(JOIN_FLAGS, args, environment);
   const launch = { argv: file === undefined ? ["etcd"] : ["etcd", "--config-file=f"], environment };
   return readJoinCommand(flags, new EtcdCommand(launch, flags.values, () => file ?? ""), environment);
 }
@@ -52,10 +52,14 @@ test("a machine reports no name, path, URL or secret, not even one that stands i
 });
 
 test("an invalid quota is left for the member to reject, but only on a machine with data", () => {
-  const variables = { ETCD_DATA_DIR: createTemporaryFolder(), ETCD_QUOTA_BACKEND_BYTES: "8G" };
-  expect(() => read(variables)).toThrow("8G");
-  mkdirSync(join(variables.ETCD_DATA_DIR, "member/snap"), { recursive: true });
-  expect(read(variables).etcd.toRestartLaunch("").environment).toMatchObject(variables);
+  const dataDir = createTemporaryFolder();
+  const quota = { ETCD_QUOTA_BACKEND_BYTES: "8G" };
+  const withVariable = (): JoinCommand => read({ ...quota, ETCD_DATA_DIR: dataDir });
+  const withFlag = (): JoinCommand => read(quota, undefined, [`--data-dir=${dataDir}`]);
+  for (const start of [withVariable, withFlag]) expect(start).toThrow("8G");
+  mkdirSync(join(dataDir, "member/snap"), { recursive: true });
+  for (const start of [withVariable, withFlag])
+    expect(start().etcd.toRestartLaunch("").environment).toMatchObject(quota);
 });
 
 test("--tls-san takes names, wildcards and addresses", () => {
