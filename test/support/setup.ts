@@ -23,8 +23,8 @@ afterAll(() => {
   vi.unstubAllEnvs();
 });
 
-// These two name programs for the tests, so they must survive the deletion below.
-for (const name of ["ETCD_36", "ETCD_37"]) {
+// These name programs for the tests, so they must survive the deletion below.
+for (const name of ["ETCD_35_PATCHED", "ETCD_36", "ETCD_37"]) {
   if (name in process.env) process.env[`TEST_${name}`] = process.env[name];
 }
 

@@ -22,7 +22,7 @@ const NEEDED = requireBoth(
   requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
 );
 /** An etcd from 3.5.26 on. Debian's is older, so without this one, the test does not upgrade etcd. */
-const PATCHED_ETCD = process.env["ETCD_35_PATCHED"];
+const PATCHED_ETCD = process.env["TEST_ETCD_35_PATCHED"];
 const SETTINGS = "/etc/quorate/member.env";
 const WAIT = "   # repeat until ready";
 /** A client that knows every endpoint and retries. It logs each key with the milliseconds that its write took. */
@@ -101,7 +101,9 @@ test("a cluster of 0.4 is upgraded, gets new settings and a new etcd, and revoke
     "Next upgrade: Every member needs etcd 3.5.26 or later before 3.6.",
   );
   const newer = requireBoth(etcd36, etcd37);
-  if (PATCHED_ETCD !== undefined && newer.type === "found") {
+  if (PATCHED_ETCD === undefined || newer.type === "missing") {
+    console.log("etcd was not upgraded; for that, set ETCD_35_PATCHED, ETCD_36 and ETCD_37");
+  } else {
     const install = (etcd: string): Promise<void> =>
       onAll(`install ${provide(etcd, "etcd")} /usr/local/bin/etcd`);
     const [{ etcd: version36 }, { etcd: version37 }] = newer.value;
