@@ -49,13 +49,9 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   const agreeing = current.filter(({ peerUrls }) =>
     peerUrls.some((url) => isSameMemberList(views.get(url), current)),
   );
+  const knownUrls = [...search.peerUrls, ...listMemberPeerUrls(current)];
   const failures: AccessFailure[] = [];
-  for (const { id: memberId, clientUrls, peerUrls } of await listCandidates(
-    agreeing,
-    current,
-    views,
-    search,
-  )) {
+  for (const { id: memberId, clientUrls } of await listCandidates(agreeing, current, views, search)) {
     for (const url of clientUrls.slice(0, URLS_MAX)) {
       if (!access.allowsClient(url)) {
         failures.push({
@@ -71,8 +67,9 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
       } catch (error) {
         connection.close();
         const failure = classifyClientFailure(error, url);
-        // A member that has advertised its own address has the right settings. It has swapped addresses since then.
-        const hasMoved = failure.cause === "wrong-address" && isOwnAddress(url, peerUrls);
+        // The member has the right settings if it has advertised one of the machines' addresses. It has swapped addresses
+        // since then, and its peer URL may already be the new one.
+        const hasMoved = failure.cause === "wrong-address" && isMachineAddress(url, knownUrls);
         failures.push(hasMoved ? { cause: "unreachable", text: `another member has ${url} now` } : failure);
       }
     }
@@ -90,7 +87,7 @@ export async function verifyMember(search: MemberSearch): Promise<MemberConnecti
   throw explainAccessFailure(failures);
 }
 
-function isOwnAddress(clientUrl: string, peerUrls: readonly string[]): boolean {
+function isMachineAddress(clientUrl: string, peerUrls: readonly string[]): boolean {
   const host = parseDialTarget(clientUrl)?.host;
   return !isLocalUrl(clientUrl) && peerUrls.some((url) => parseDialTarget(url)?.host === host);
 }
