@@ -42,7 +42,7 @@ test.for(["crashLoop", "diskFull"] as const)(
       await wait(120);
       const { failure } = await readStatus(m2);
       expect(failure).toMatchObject({ problem: "cannot open the log", exitCode: 1 });
-      expect(failure?.advice).toContain("systemctl restart");
+      expect(failure?.advice).toContain("`quorate restart --name");
       expect(failure?.forMs).toBeGreaterThan(119_000);
       expect(failure?.attempts).toBeGreaterThan(8);
       expect(failure?.attempts).toBeLessThan(15);
