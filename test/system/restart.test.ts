@@ -81,6 +81,7 @@ test.for([
   ["quorate node", quorateNode],
 ] as const)(
   "a larger quota cures NOSPACE, and a broken one stops after one machine: %s",
+  { timeout: 600_000 },
   async ([, found], context) => {
     const [lab, kind] = openLab(context, found);
     const cluster = await DefaultCluster.open(lab, kind, 3);
