@@ -20,6 +20,7 @@ import { pinToken, prepareMachine } from "./prepare-machine.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./real-machine.ts";
 import type { MemberExit, MemberFailure } from "./rules/machine-status.ts";
 import { type AgentOutcome, Supervisor } from "./supervisor.ts";
+import { writeRevocationFile } from "./tls/revocation-file.ts";
 import { openToken } from "./token/open-token.ts";
 import { createUpkeep } from "./upkeep/create-upkeep.ts";
 
@@ -34,7 +35,7 @@ export class Agent {
   constructor(command: JoinCommand, logger: Logger) {
     this.#command = command.hasJoinUrl ? { ...command, settings: pinToken(command.settings) } : command;
     this.#logger = logger;
-    this.#program = new ChildProgram(this.#command, logger);
+    this.#program = new ChildProgram(this.#command, logger, writeRevocationFile);
   }
 
   /**
@@ -110,7 +111,7 @@ export class Agent {
     const logger = this.#logger;
     const { command, chosen, issue } = await prepareMachine(this.#command, { logger, signal, isDry: false });
     this.#command = command;
-    this.#program = new ChildProgram(command, logger);
+    this.#program = new ChildProgram(command, logger, writeRevocationFile);
     if (chosen !== undefined) logger.info("chose this machine's settings", chosen);
     return withAgentLock(command.config.dataDir, logger, async () => {
       await issue();

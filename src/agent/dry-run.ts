@@ -24,6 +24,7 @@ import { checkVersion } from "./rules/membership/check-version.ts";
 import { decideJoin, describeLiveness, type JoinDecision } from "./rules/membership/decide-join.ts";
 import { hasUnheardMember } from "./rules/membership/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "./rules/next-step.ts";
+import { writeRevocationFile } from "./tls/revocation-file.ts";
 
 /** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
 const SURVEYS_MAX = 10;
@@ -177,7 +178,11 @@ async function explainCommand(
   asksVersion: boolean,
 ): Promise<Explanation> {
   const { settings } = command;
-  const { machine, port } = createMachine(settings, new ChildProgram(command, logger), logger);
+  const { machine, port } = createMachine(
+    settings,
+    new ChildProgram(command, logger, writeRevocationFile),
+    logger,
+  );
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
     return await explainStep(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);

@@ -9,6 +9,7 @@ import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { createMachine } from "#agent/real-machine.ts";
+import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -20,7 +21,11 @@ function openMachine(...argv: string[]): Machine {
   const launch = { argv, environment: { PATH: process.env["PATH"] } };
   const etcd = new EtcdCommand(launch, { discovery: formatJoinUrl("http://service", KEY) });
   const command = readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {});
-  return createMachine(command.settings, new ChildProgram(command, silentLogger), silentLogger).machine;
+  return createMachine(
+    command.settings,
+    new ChildProgram(command, silentLogger, writeRevocationFile),
+    silentLogger,
+  ).machine;
 }
 
 test("a machine finds its member's data with the log in --wal-dir", async () => {

@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { createAbortableClock } from "#agent/abort.ts";
-import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
+import { restartCluster } from "#agent/restart-cluster.ts";
 import { boolean, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { rejectEmpty } from "#lib/flags/secret-flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";

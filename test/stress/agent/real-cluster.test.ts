@@ -28,6 +28,7 @@ import { LeaderCluster } from "#agent/membership/remove-members.ts";
 import { updatePeerUrls } from "#agent/membership/update-peer-urls.ts";
 import { createMachine, createTokenReader, openMemberNetwork } from "#agent/real-machine.ts";
 import { JOIN_LOCK_KEY } from "#agent/rules/membership/join-record.ts";
+import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { checkHealing, openMaintenance } from "#agent/upkeep/create-upkeep.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
@@ -244,7 +245,11 @@ describe("an agent", () => {
       peerUrls: [await reserveUrl()],
     });
     const own = withHexId(must(members[0], () => "the cluster has no member"));
-    const { machine } = createMachine(settings, new ChildProgram(a.command, silentLogger), silentLogger);
+    const { machine } = createMachine(
+      settings,
+      new ChildProgram(a.command, silentLogger, writeRevocationFile),
+      silentLogger,
+    );
     const readUrls = async () =>
       (await a.call(rpc.Cluster.MemberList, { linearizable: true })).members[0]?.peerUrls;
     await withScope(a.signal, async (signal) => {

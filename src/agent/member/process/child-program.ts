@@ -7,7 +7,6 @@ import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ma
 import { findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
-import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
@@ -34,14 +33,19 @@ import { recordMember } from "./orphan.ts";
 import { spawnMember } from "./spawn-member.ts";
 import { readProgramVersion, tryEtcd } from "./try-etcd.ts";
 
+/** Writes the list for `--revoked`, and returns its path. It needs the derived CA, which this folder does not know. */
+type WriteRevocations = (settings: JoinCommand["settings"]) => Promise<string>;
+
 export class ChildProgram implements MemberProgram {
   readonly #command: JoinCommand;
   readonly #logger: Logger;
+  readonly #writeRevocations: WriteRevocations;
   #running: { readonly child: ChildProcess; readonly member: ChildMember } | undefined;
 
-  constructor(command: JoinCommand, logger: Logger) {
+  constructor(command: JoinCommand, logger: Logger, writeRevocations: WriteRevocations) {
     this.#command = command;
     this.#logger = logger;
+    this.#writeRevocations = writeRevocations;
   }
 
   tryStart(signal: AbortSignal): Promise<ProgramVersion | undefined> {
@@ -97,7 +101,9 @@ export class ChildProgram implements MemberProgram {
       const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
       this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
     }
-    const crlFile = await prepareRevocations(this.#command);
+    const crlFile = takesRevocations(this.#command)
+      ? await this.#writeRevocations(this.#command.settings)
+      : undefined;
     const added = { ...overrides, ...(crlFile !== undefined && { "client-crl-file": crlFile }) };
     const launch =
       flags === undefined
@@ -153,11 +159,10 @@ function readRevocationFacts({ etcd, settings }: JoinCommand): RevocationFacts {
   };
 }
 
-/** Writes the list for `--revoked`, and returns its path. Returns undefined if the member cannot be given that list. */
-async function prepareRevocations(command: JoinCommand): Promise<string | undefined> {
+/** Whether certificates are revoked, and the member can be given their list. */
+function takesRevocations(command: JoinCommand): boolean {
   const { hasConfigFile, hasOwnList } = readRevocationFacts(command);
-  if (command.settings.revoked.length === 0 || hasConfigFile || hasOwnList) return undefined;
-  return writeRevocationFile(command.settings);
+  return command.settings.revoked.length > 0 && !hasConfigFile && !hasOwnList;
 }
 
 /** Keeps a node's log readable on a terminal, which the node cannot see through the agent's pipe. */

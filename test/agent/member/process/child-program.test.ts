@@ -8,6 +8,7 @@ import { identifyProcess, isRunning, signalProcess, stopOrphan } from "#agent/me
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
+import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -21,7 +22,11 @@ async function startWrapped() {
   writeFileSync(script, '#!/bin/sh\nsleep 600 &\necho $! > "$0.pid"\nwait\n', { mode: 0o755 });
   const launch = { argv: [script, "--data-dir", dataDir], environment: { PATH: process.env["PATH"] } };
   const etcd = new EtcdCommand(launch, { discovery: "http://service/token" });
-  const program = new ChildProgram(readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {}), silentLogger);
+  const program = new ChildProgram(
+    readJoinCommand(parseFlags(JOIN_FLAGS, [], {}), etcd, {}),
+    silentLogger,
+    writeRevocationFile,
+  );
   const member = await program.start({});
   const inner = await eventually("the script has started its program", async () =>
     identifyProcess(Number(observe(await readFile(`${script}.pid`, "utf8")))),
