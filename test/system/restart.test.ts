@@ -88,7 +88,8 @@ test.for([
     const small = { env: { ETCD_QUOTA_BACKEND_BYTES: "1000000" } };
     const members = ["a", "b", "c"].map((name) => new Unit(cluster, name, small));
     await awaitHealthy(cluster);
-    const spare = new Unit(cluster, "spare", small);
+    // A spare exits if the database does not fit its quota.
+    const spare = new Unit(cluster, "spare", { env: { ETCD_QUOTA_BACKEND_BYTES: "50000000" } });
     await spare.machine.program.waitForOutput(/the cluster is full/);
     const units = [...members, spare];
     const put = (key: string, value: string) => cluster.operate("ctl", "put", key, value);
@@ -103,7 +104,7 @@ test.for([
     expect(units.map(({ starts }) => starts)).toEqual([2, 2, 2, 2]);
     const { findings } = await awaitFindings(cluster, ["settings_differ"]);
     expect(findings.map(({ problem }) => problem)).toContain(
-      "the machines differ in --quota-backend-bytes: a, b, c have 100000000; spare has 1000000",
+      "the machines differ in --quota-backend-bytes: a, b, c have 100000000; spare has 50000000",
     );
     await awaitHealthy(cluster);
 
