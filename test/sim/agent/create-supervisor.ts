@@ -32,6 +32,7 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
       isProxy: false,
       replaceAfterMs: settings.replaceAfterMs,
       managesSpace: settings.quotaBytes !== undefined,
+      maintenanceWindow: settings.maintenanceWindow,
       quotaBytes: settings.quotaBytes ?? Number.MAX_SAFE_INTEGER,
       retention: { mode: "periodic", periodMs: RETENTION_MS },
       takesBackups: host.backups !== undefined,

@@ -1,5 +1,6 @@
 /** One signed token with its machines, in virtual time. A seed's faults and a test's script both act on it. */
 import { isReplaced } from "#agent/rules/lineage.ts";
+import type { MaintenanceWindow } from "#agent/rules/space.ts";
 import { must } from "#lib/assert.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
@@ -35,6 +36,7 @@ export interface Settings {
   readonly backupKeep: Retention;
   /** With a quota, the agents manage the space. A member writes 2,000 bytes a second, and never compacts by itself. */
   readonly quotaBytes?: number | undefined;
+  readonly maintenanceWindow?: MaintenanceWindow;
   readonly rejoin: boolean;
   readonly isSpare: boolean;
   /** Whether the agents' ports differ. */

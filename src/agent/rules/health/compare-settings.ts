@@ -18,7 +18,8 @@ export function compareSettings(all: readonly Machine[]): readonly Finding[] {
 /** Says what a restart has changed, in phrases such as `etcd is now 3.5.30`. */
 export function describeChanges(before: Machine, after: Machine): readonly string[] {
   return listNames([before, after]).flatMap((name) => {
-    const [old, value] = [before, after].map((machine) => getValue(name, machine));
+    const old = getValue(name, before);
+    const value = getValue(name, after);
     return old === undefined || value === undefined || old === value ? [] : `${name} is now ${value}`;
   });
 }

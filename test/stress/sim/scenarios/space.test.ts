@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { parseMaintenanceWindow } from "#agent/rules/space.ts";
 import { must } from "#lib/assert.ts";
 import { listVoters } from "#test/sim/agent/etcd/log.ts";
 import { scenario } from "#test/sim/agent/script.ts";
@@ -12,6 +13,36 @@ test(
     expect(cluster.committed.writtenBytes).toBeGreaterThan(4 * QUOTA.quotaBytes);
     expect(world.states.counts["database full"]).toBe(0);
   }, QUOTA),
+);
+
+/** The simulated clock starts at midnight. */
+const maintenanceWindow = parseMaintenanceWindow("00:05-01:00");
+
+test(
+  "a routine defragmentation waits for the maintenance window",
+  scenario(
+    async ({ world, wait }) => {
+      for (const { volume } of world.hosts) if (volume.data !== undefined) volume.data.dbBytes = 5_000_000;
+      await wait(200);
+      expect(world.states.counts.defragmented).toBe(0);
+      await wait(200);
+      expect(world.states.counts.defragmented).toBe(3);
+    },
+    { quotaBytes: 10_000_000, maintenanceWindow },
+  ),
+);
+
+test(
+  "a database near its quota does not wait for the maintenance window",
+  scenario(
+    async ({ world, wait }) => {
+      for (const { volume } of world.hosts) if (volume.data !== undefined) volume.data.dbBytes = 85_000;
+      await wait(90);
+      expect(world.states.counts.defragmented).toBe(3);
+      expect(world.states.counts["database full"]).toBe(0);
+    },
+    { ...QUOTA, maintenanceWindow },
+  ),
 );
 
 test(
