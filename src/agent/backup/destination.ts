@@ -1,6 +1,6 @@
-/** A place for backups: a flat set of named files. */
+/** A place for backups: a set of named files. Slashes in a name put the file in a folder. */
 import { readdir, rm, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { getErrorCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
@@ -17,13 +17,18 @@ export interface StoredFile {
 export interface Destination {
   /** Names the destination in messages. */
   readonly location: string;
-  /** Yields the files whose names start with `prefix`, in any order. */
+  /**
+   * Yields the files whose names start with `prefix`, in any order.
+   * @param prefix Has no slash, or ends with one. In the first case, no folder is searched.
+   */
   list(prefix: string): AsyncIterable<StoredFile>;
   /** Stores the file durably. If `content` throws or the process dies, the name does not appear. */
   put(name: string, content: Chunks): Promise<void>;
   get(name: string): AsyncIterable<Uint8Array>;
   /** Succeeds if the file is already gone. */
   remove(name: string): Promise<void>;
+  /** Removes a folder with all its files. Succeeds if it is already gone. @param folder Ends with a slash. */
+  removeFolder(folder: string): Promise<void>;
 }
 
 /** An unfinished file that has not grown for this long belongs to a killed process. */
@@ -39,19 +44,20 @@ export class DirectoryDestination implements Destination {
   }
 
   async *list(prefix: string): AsyncGenerator<StoredFile> {
-    for (const name of (await readdir(this.location).catch(ignoreMissing)) ?? []) {
+    const folder = prefix.endsWith("/") ? prefix : "";
+    const entries = await readdir(this.#path(folder), { withFileTypes: true }).catch(ignoreMissing);
+    for (const entry of entries ?? []) {
+      const name = folder + entry.name;
+      if (folder !== "" && entry.isDirectory()) yield* this.list(`${name}/`);
       const stats = name.startsWith(prefix) ? await stat(this.#path(name)).catch(ignoreMissing) : undefined;
       if (stats?.isFile()) yield { name, bytes: stats.size };
     }
   }
 
   async put(name: string, content: Chunks): Promise<void> {
-    makeDirectory(this.location);
-    for (const other of await readdir(this.location)) {
-      if (!BACKUP_NAME.test(parseTemporaryName(other) ?? "")) continue;
-      const stats = await stat(this.#path(other)).catch(ignoreMissing);
-      if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_MS) await this.remove(other);
-    }
+    makeDirectory(dirname(this.#path(name)));
+    // An unfinished file inside a folder is removed with that folder.
+    if (!name.includes("/")) await this.#removeAbandoned();
     await writeFileDurably(this.#path(name), 0o600, content);
   }
 
@@ -61,6 +67,18 @@ export class DirectoryDestination implements Destination {
 
   remove(name: string): Promise<void> {
     return rm(this.#path(name), { force: true });
+  }
+
+  removeFolder(folder: string): Promise<void> {
+    return rm(this.#path(folder), { recursive: true, force: true });
+  }
+
+  async #removeAbandoned(): Promise<void> {
+    for (const name of await readdir(this.location)) {
+      if (!BACKUP_NAME.test(parseTemporaryName(name) ?? "")) continue;
+      const stats = await stat(this.#path(name)).catch(ignoreMissing);
+      if (stats !== undefined && Date.now() - stats.mtimeMs > ABANDONED_MS) await this.remove(name);
+    }
   }
 
   #path(name: string): string {

@@ -28,4 +28,8 @@ export class MemoryDestination implements Destination {
     this.files.delete(name);
     return Promise.resolve();
   }
+
+  async removeFolder(folder: string): Promise<void> {
+    for await (const { name } of this.list(folder)) await this.remove(name);
+  }
 }

@@ -113,6 +113,11 @@ export class S3Destination implements Destination {
     await s3.send(new DeleteObjectCommand(this.#object(name)), this.#options);
   }
 
+  async removeFolder(folder: string): Promise<void> {
+    // Check each name, because a server that lists other files must not make us delete them.
+    for await (const { name } of this.list(folder)) if (name.startsWith(folder)) await this.remove(name);
+  }
+
   #object(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#folder + name };
   }
