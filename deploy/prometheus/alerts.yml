@@ -137,6 +137,14 @@ groups:
         annotations:
           summary: "the backups of {{ $labels.instance }} are overdue: follow the advice of quorate status"
 
+      - alert: ClusterBackupLagging
+        # After a minute, the agents take a full backup and begin a new chain of pieces. This means that it has not helped.
+        expr: quorate_agent_backup_lag_seconds > quorate_agent_backup_piece_interval_seconds + 180
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "the latest writes are missing from the backups of {{ $labels.instance }}: follow the advice of quorate status"
+
       - alert: ClusterWithoutBackups
         # ClusterBackupOverdue misses this case, because nothing is overdue on a new machine that has never had --backup-to.
         expr: max by (job) (quorate_agent_backup_configured) == 0

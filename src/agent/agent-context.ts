@@ -3,21 +3,34 @@
 import { isExpectedError } from "#lib/errors.ts";
 import type { AskAgent, Machine } from "./machine.ts";
 import type { AgentState } from "./rules/agent-state.ts";
-import type { BackupIo, ScheduleOptions } from "./rules/backups/backup-schedule.ts";
+import type { BackupIo } from "./rules/backups/backup-schedule.ts";
+import type { ChainProgress, ChainStart } from "./rules/backups/pieces.ts";
 import type { RetentionFacts } from "./rules/backups/retention.ts";
 import { type Contact, toContact } from "./rules/contact.ts";
 import type { Lineage } from "./rules/lineage.ts";
-import type { MachineFault, MachineStatus } from "./rules/machine-status.ts";
+import type { MachineFault, MachineStatus, MemberIds } from "./rules/machine-status.ts";
 import { sharesUrl } from "./rules/members.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
+export interface ChainIo {
+  /** Stores pieces until the signal aborts, or until it rejects because the chain cannot go on. */
+  record(
+    start: ChainStart,
+    onProgress: (progress: ChainProgress) => void,
+    signal: AbortSignal,
+  ): Promise<never>;
+}
+
+export interface BackupOptions extends MemberIds {
+  /** `--backup-interval` */
+  readonly intervalMs: number;
+  /** `--backup-piece-interval`, or 0 without continuous backup. */
+  readonly pieceIntervalMs: number;
+}
+
 /** `MachineBackups` implements and explains these methods. */
 export interface BackupKeeper {
-  run(
-    io: BackupIo,
-    options: Pick<ScheduleOptions, "clusterId" | "intervalMs">,
-    signal: AbortSignal,
-  ): Promise<void>;
+  run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void>;
   readRetentionFacts(): Promise<RetentionFacts>;
 }
 

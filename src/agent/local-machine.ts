@@ -255,10 +255,10 @@ export class LocalMachine implements AgentContext {
     return { member: this.#member, found };
   }
 
-  async #listBackups({ origin, reusesListing }: InspectionQuery): Promise<BackupListing | undefined> {
+  async #listBackups({ origin, reusesListing, pieces }: InspectionQuery): Promise<BackupListing | undefined> {
     const key = `${origin?.location} ${origin?.keys?.token}`;
     if (!reusesListing || this.#listing?.origin !== key) {
-      const backups = await this.machine.disk.listBackups(origin, this.#signal).then(
+      const backups = await this.machine.disk.listBackups(origin, this.#signal, pieces).then(
         (found) => found && { found },
         (error: unknown) => {
           if (!isExpectedError(error)) throw error;

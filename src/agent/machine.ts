@@ -10,7 +10,7 @@ import type { Problem } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
-import type { AgentApi } from "./rules/agent-api.ts";
+import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
 import type { Contact } from "./rules/contact.ts";
 import type {
@@ -25,7 +25,7 @@ import type {
 import type { PeerProbeResult } from "./rules/machine-survey.ts";
 import type { ProgramVersion } from "./rules/membership/check-version.ts";
 import type { RunningCluster } from "./rules/membership/survey.ts";
-import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
+import type { AppliedPieces, BackupOrigin } from "./rules/recovery/recovery-request.ts";
 import type { MaintenanceWindow } from "./rules/space.ts";
 
 export interface Machine {
@@ -183,9 +183,18 @@ export interface Disk {
   listBackups(
     origin: BackupOrigin | undefined,
     signal: AbortSignal,
+    pieces?: PieceQuery,
   ): Promise<readonly ListedBackup[] | undefined>;
-  /** Downloads and checks a backup for `build`. The member may run. @throws RefusedError backup_damaged */
-  fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void>;
+  /**
+   * Downloads and checks a backup for `build`, and applies its pieces up to `reach`. The member may run.
+   * @throws RefusedError backup_damaged; backup_missing if the pieces no longer get that far.
+   */
+  fetchBackup(
+    name: string,
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+    reach?: AppliedPieces,
+  ): Promise<void>;
   /**
    * Backs up the stopped member's data to `--backup-to`, including every entry of its log. It does not delete older
    * backups.

@@ -35,7 +35,13 @@ import type { TokenKey } from "#wire/signed/token-key.ts";
 import { raceWithAbort } from "./abort.ts";
 import { deriveBackupKeys } from "./backup/backup-format.ts";
 import type { BackupStoreAccess } from "./backup/backup-store.ts";
-import { JOB_MEMORY_MIB, runBackupJob, runJob } from "./backup/jobs/run-job.ts";
+import {
+  estimateFetchMemoryMib,
+  JOB_MEMORY_MIB,
+  PIECES_MEMORY_MIB,
+  runBackupJob,
+  runJob,
+} from "./backup/jobs/run-job.ts";
 import type { BuildOptions, Disk } from "./machine.ts";
 import {
   type DataLocation,
@@ -51,10 +57,11 @@ import { statData } from "./member/data/member-files.ts";
 import { clearData, moveDurably } from "./member/data/move-data-aside.ts";
 import { hasUnusedLog, readData, readIdentity } from "./member/data/read-data.ts";
 import { readStateFile, writeStateFile } from "./member/data/state-file.ts";
+import type { PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState } from "./rules/agent-state.ts";
 import { BackupError } from "./rules/backups/backup-status.ts";
 import type { ListedBackup, StoredData } from "./rules/machine-status.ts";
-import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
+import type { AppliedPieces, BackupOrigin } from "./rules/recovery/recovery-request.ts";
 
 export interface MachineDiskOptions extends DataLocation {
   readonly token: string;
@@ -199,20 +206,31 @@ export class MachineDisk implements Disk {
   async listBackups(
     origin: BackupOrigin | undefined,
     signal: AbortSignal,
+    pieces?: PieceQuery,
   ): Promise<readonly ListedBackup[] | undefined> {
     if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
-    const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1 };
-    const backups = await runBackupJob("listBackups", input, signal, { stallMs: LIST_STALL_MS });
+    const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1, pieces };
+    const limits = {
+      stallMs: LIST_STALL_MS,
+      memoryMib: pieces?.readsPieces ? PIECES_MEMORY_MIB : JOB_MEMORY_MIB,
+    };
+    const backups = await runBackupJob("listBackups", input, signal, limits);
     if (backups.length <= LISTED_MAX) return backups;
     throw new BackupError("list the backups", `${input.location} has more than ${LISTED_MAX} of them`, {
       advice: "move those that you do not need now to another place",
     });
   }
 
-  async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
-    const input = { ...this.#readAccess(origin), name, file: this.#fetched };
+  async fetchBackup(
+    name: string,
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+    reach?: AppliedPieces,
+  ): Promise<void> {
+    // `build` marks all revisions as compacted, so the history would only take up room.
+    const input = { ...this.#readAccess(origin), name, file: this.#fetched, reach, keepsHistory: false };
     this.#prepareWork(this.#fetched);
-    await runBackupJob("fetchBackup", input, signal);
+    await runBackupJob("fetchBackup", input, signal, { memoryMib: estimateFetchMemoryMib(reach) });
   }
 
   async backUpStopped(

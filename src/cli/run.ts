@@ -101,7 +101,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   },
   restore: {
     group: "Use and repair a cluster",
-    summary: "restore a cluster from a backup",
+    summary: "take a cluster back to an earlier moment",
     load: async () => (await import("./commands/restore.ts")).restore,
   },
   token: {

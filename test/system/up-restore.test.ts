@@ -137,7 +137,9 @@ for pid in $(cat /proc/$PPID/task/*/children); do tr '\\0' '\\n' < /proc/$pid/en
 exit 7`;
     const args = ["up", "--restore=latest", `--size=${size}`, ...program, "--exec", command, ...STEADY];
     const { code, output } = await lab.run(QUORATE, args, options);
-    expect(output).toMatch(/^quorate: opening the backup of 2026-01-31T09:00:00Z, which is \d+ days old/);
+    expect(output).toMatch(
+      /^quorate: opening the backup of 2026-01-31T09:00:00Z: revision \d+ \S+, which is \d+ days old/,
+    );
     expect(output).toContain(`backup ${NEWER} 4\ngreeting\ngoodbye\ngreeting\nhello\nOK\n`);
     expect(output.match(/started, infra\d, https:\/\/127\.0\.0\.1/g)).toHaveLength(size);
     expect(output).toMatch(/\nroot\n.*TTL\(31536000s\).*keys\(\[session\]\)\nmode 700\n/);

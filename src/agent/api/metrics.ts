@@ -95,7 +95,7 @@ function addMachine(gauges: Gauges, machine: MachineStatus): void {
 }
 
 function addBackups(gauges: Gauges, machine: MachineStatus): void {
-  const { backup, time } = machine;
+  const { backup, pieces, time } = machine;
   // Clamp the age to 0, because the backup may come from another machine whose clock is ahead.
   const ageMs = backup?.lastAt === undefined ? undefined : Math.max(0, time - backup.lastAt);
   const isConfigured = machine.takesBackups || machine.declinesBackups === true;
@@ -110,6 +110,16 @@ function addBackups(gauges: Gauges, machine: MachineStatus): void {
     toSeconds(backup?.lastAt),
   );
   gauges.add("backup_age_seconds", "The age of that backup, by this machine's clock.", toSeconds(ageMs));
+  gauges.add(
+    "backup_lag_seconds",
+    "The destination has every write that is older than this.",
+    toSeconds(pieces?.lagMs),
+  );
+  gauges.add(
+    "backup_piece_interval_seconds",
+    "The value of --backup-piece-interval.",
+    toSeconds(pieces?.intervalMs),
+  );
   gauges.add("backup_interval_seconds", "The value of --backup-interval.", toSeconds(backup?.intervalMs));
   gauges.add(
     "backup_overdue",

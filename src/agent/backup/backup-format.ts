@@ -20,7 +20,7 @@ export interface BackupFormat {
   readonly previous?: BackupFormat | undefined;
 }
 
-const TIME = /-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
+const TIME = /(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
 const POSITION = /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})-/;
 const MAC_DIGITS = 32;
 
@@ -49,14 +49,12 @@ export function createEncryptedFormat(
 ): BackupFormat {
   const prefix = `${kind}-${abbreviateToken(key.token)}-`;
   const keys = "derive" in key ? deriveBackupKeys(key) : key;
-  const nameKey = Buffer.from(keys.name, "hex");
   const contentKey = Buffer.from(keys.content, "hex");
   const formatName = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
     // Names in the first version of the format had no term and index.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
-    const text = prefix + formatTimestamp(time) + position;
-    return `${text}-${createHmac("sha256", nameKey).update(text).digest("hex").slice(0, MAC_DIGITS)}.backup`;
+    return `${signName(keys, prefix + formatTimestamp(time) + position)}.backup`;
   };
   return {
     prefix,
@@ -77,16 +75,35 @@ export const PLAIN_FORMAT: BackupFormat = {
   open: (_name, sealed) => sealed,
 };
 
-const formatTimestamp = (time: number): string => new Date(time).toISOString().replaceAll(/[-:]/g, "");
+/** Appends a hyphen and the text's MAC. */
+export function signName(keys: BackupKeys, text: string): string {
+  const mac = createHmac("sha256", Buffer.from(keys.name, "hex")).update(text).digest("hex");
+  return `${text}-${mac.slice(0, MAC_DIGITS)}`;
+}
+
+/** Compares two names in constant time, because they contain a MAC. */
+export function isSameName(a: string, b: string): boolean {
+  const given = Buffer.from(a);
+  const expected = Buffer.from(b);
+  return given.length === expected.length && timingSafeEqual(given, expected);
+}
+
+/** Formats a time for a name, such as `20260131T080000.000Z`. */
+export function formatTimestamp(time: number): string {
+  return new Date(time).toISOString().replaceAll(/[-:]/g, "");
+}
+
+/** Returns the first timestamp in the text, or NaN if it has none. */
+export function parseTimestamp(text: string): number {
+  return Date.parse(TIME.exec(text)?.[0].replace(TIME, "$1-$2-$3T$4:$5:$6Z") ?? "");
+}
 
 /** Reads the fields leniently, and accepts them only if they produce exactly this name. */
 function parseName(name: string, formatName: BackupFormat["formatName"]): BackupInfo | undefined {
-  const time = Date.parse(TIME.exec(name)?.[0].replace(TIME, "$1-$2-$3T$4:$5:$6Z") ?? "");
+  const time = parseTimestamp(name);
   if (Number.isNaN(time)) return undefined;
   const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
   const lastEntry = { term: Number(term), index: Number(index) };
   const info = { time, clusterId, generation: Number(generation), revision: Number(revision), lastEntry };
-  const given = Buffer.from(name);
-  const expected = Buffer.from(formatName(info));
-  return given.length === expected.length && timingSafeEqual(given, expected) ? info : undefined;
+  return isSameName(name, formatName(info)) ? info : undefined;
 }

@@ -9,12 +9,15 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { type BackupInfo, compareNewestFirst } from "../rules/backups/backup-info.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";
+import type { PrunedBackups } from "../rules/backups/pieces.ts";
 import { type RetentionFacts, selectExpired } from "../rules/backups/retention.ts";
 import { type BackupFormat, type BackupKeys, createEncryptedFormat } from "./backup-format.ts";
 import { type Chunks, type Destination, DirectoryDestination, type StoredFile } from "./destination.ts";
 
 /** A listed backup. Its `bytes` is only the destination's claim, while everything else comes from the name. */
 export interface Backup extends BackupInfo, StoredFile {}
+
+export type NamedBackup = Omit<Backup, "bytes">;
 
 /** A longer listing fails, because a hostile destination could send an endless one. */
 const LISTED_MAX = 100_000;
@@ -95,14 +98,21 @@ export class BackupStore {
   /**
    * Removes the backups that have expired.
    * @param name The backup that was just added. If it is no longer listed, nothing is removed.
+   * @returns undefined if retention does not apply.
    */
-  async prune(name: string, keep: Retention, facts?: RetentionFacts): Promise<void> {
-    if (keep === "all") return;
+  async prune(
+    name: string,
+    keep: Retention,
+    facts?: RetentionFacts,
+  ): Promise<PrunedBackups<Backup> | undefined> {
+    if (keep === "all") return undefined;
     const all = await this.#list(this.#format);
     const saved = all.find((backup) => backup.name === name);
-    if (saved === undefined) return;
-    for (const old of selectExpired(all, saved, keep, facts))
+    if (saved === undefined) return undefined;
+    const removed = selectExpired(all, saved, keep, facts);
+    for (const old of removed)
       await this.#runStep("remove an old backup", () => this.#destination.remove(old.name));
+    return { saved, kept: all.filter((backup) => !removed.includes(backup)), removed };
   }
 
   /**
@@ -132,14 +142,16 @@ export class BackupStore {
   }
 
   /** Writes one backup to `file`, which appears only if that succeeds. @throws RefusedError backup_damaged, backup_missing */
-  async download(name: string, file: string): Promise<void> {
+  async download(name: string, file: string): Promise<NamedBackup> {
     // The name may come from another machine, and becomes part of a path.
-    if (this.#chooseFormat(name).parse(name) === undefined)
+    const info = this.#chooseFormat(name).parse(name);
+    if (info === undefined)
       throw new RefusedError("backup_missing", `${JSON.stringify(name)} is not a backup of this token`);
     try {
       await writeFileDurably(file, 0o600, this.#read(name));
+      return { ...info, name };
     } catch (cause) {
-      if (!hasCode(cause, "backup_damaged")) throw this.#toBackupError("fetch a backup", cause);
+      if (!hasCode(cause, "backup_damaged")) throw toBackupError("fetch a backup", this.location, cause);
       throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${getErrorMessage(cause)}`, {
         cause,
       });
@@ -182,14 +194,15 @@ export class BackupStore {
   }
 
   #runStep<T>(action: string, work: () => Promise<T>): Promise<T> {
-    return work().catch((error: unknown) => Promise.reject(this.#toBackupError(action, error)));
+    return work().catch((error: unknown) => Promise.reject(toBackupError(action, this.location, error)));
   }
+}
 
-  #toBackupError(action: string, cause: unknown): BackupError {
-    const { problem, advice } = toProblem(cause);
-    const reason = toPrintable(truncate(problem || getErrorCode(cause), CAUSE_LENGTH_MAX));
-    return new BackupError(action, `${this.location}: ${reason}`, { advice });
-  }
+/** Explains the failure of a destination, whose own words may be hostile. */
+export function toBackupError(action: string, location: string, cause: unknown): BackupError {
+  const { problem, advice } = toProblem(cause);
+  const reason = toPrintable(truncate(problem || getErrorCode(cause), CAUSE_LENGTH_MAX));
+  return new BackupError(action, `${location}: ${reason}`, { advice });
 }
 
 async function* updateHash(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Array> {

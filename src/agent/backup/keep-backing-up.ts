@@ -8,17 +8,18 @@ import { holdLease } from "#wire/etcd/hold-lease.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { withConnection } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
+import type { AgentContext, ChainIo } from "../agent-context.ts";
 import { getAgentFolder } from "../member/data/data-location.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import type { BackupIo, BackupTurn } from "../rules/backups/backup-schedule.ts";
+import type { ChainProgress, ChainStart } from "../rules/backups/pieces.ts";
 import type { ListedBackup, MemberIds } from "../rules/machine-status.ts";
 import { readTokenKey } from "../token/open-token.ts";
 import { deriveBackupKeys } from "./backup-format.ts";
 import type { BackupStoreAccess } from "./backup-store.ts";
-import { runBackupJob } from "./jobs/run-job.ts";
+import { PIECES_MEMORY_MIB, runBackupJob } from "./jobs/run-job.ts";
 import { explainSnapshotError, readClusterHead } from "./save-snapshot.ts";
 
 /**
@@ -38,11 +39,11 @@ export async function keepBackingUp(
 ): Promise<void> {
   const io = new MemberBackupIo(settings, context, identity, signal);
   await io.removeSnapshot();
-  const { intervalMs } = settings.backup;
-  await context.backups.run(io, { clusterId: identity.clusterId, intervalMs }, signal);
+  const { intervalMs, pieceIntervalMs } = settings.backup;
+  await context.backups.run(io, { ...identity, intervalMs, pieceIntervalMs }, signal);
 }
 
-class MemberBackupIo implements BackupIo {
+class MemberBackupIo implements BackupIo, ChainIo {
   readonly #settings: AgentSettings;
   readonly #context: AgentContext;
   readonly #identity: MemberIds;
@@ -88,7 +89,7 @@ class MemberBackupIo implements BackupIo {
         try {
           return await work({
             position: () => this.#readPosition(member, generation),
-            save: (info) => this.#save(info),
+            save: (info, onSnapshot) => this.#save(info, onSnapshot),
           });
         } finally {
           await release?.();
@@ -107,6 +108,15 @@ class MemberBackupIo implements BackupIo {
     await runBackupJob("pruneBackups", input, this.#signal);
   }
 
+  record(
+    start: ChainStart,
+    onProgress: (progress: ChainProgress) => void,
+    signal: AbortSignal,
+  ): Promise<never> {
+    const input = { ...this.#readAccess(), settings: this.#settings, identity: this.#identity, start };
+    return runBackupJob("recordChain", input, signal, { memoryMib: PIECES_MEMORY_MIB, onProgress });
+  }
+
   removeSnapshot(): Promise<void> {
     return rm(this.#workFolder, { recursive: true, force: true });
   }
@@ -121,7 +131,7 @@ class MemberBackupIo implements BackupIo {
     };
   }
 
-  async #save(info: BackupInfo): Promise<ListedBackup> {
+  async #save(info: BackupInfo, onSnapshot: (time: number) => void): Promise<ListedBackup> {
     const { backup } = this.#settings;
     const input = {
       ...this.#readAccess(),
@@ -135,7 +145,9 @@ class MemberBackupIo implements BackupIo {
       throw new EnvironmentError("cluster_unavailable", "this member is being defragmented");
     this.#context.isSavingBackup = true;
     try {
-      const saved = await runBackupJob("backUpRunning", input, this.#signal);
+      const saved = await runBackupJob("backUpRunning", input, this.#signal, { onProgress: onSnapshot });
+      // The listing from before the backup would make it look as if the backup had been deleted.
+      this.#listing &&= { ...this.#listing, backups: [saved, ...this.#listing.backups] };
       this.#context.machine.logger.info("saved a backup", { to: backup.to, name: saved.name });
       return saved;
     } finally {

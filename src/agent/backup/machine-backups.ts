@@ -1,12 +1,14 @@
-/** Runs a machine's backup schedule while its member runs, and keeps the backup status in the agent's state. */
+/** Runs a machine's backup schedule and its chains while its member runs, and keeps the backup status in the agent's state. */
 import { RefusedError, toProblem } from "#lib/errors.ts";
-import type { AgentContext, BackupKeeper, StateStore } from "../agent-context.ts";
+import { withScope } from "../abort.ts";
+import type { AgentContext, BackupKeeper, BackupOptions, ChainIo, StateStore } from "../agent-context.ts";
 import type { BackupRequest } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import { type BackupIo, BackupSchedule } from "../rules/backups/backup-schedule.ts";
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
+import { ChainKeeper } from "./pieces/chain-keeper.ts";
 
 type Local = Pick<AgentContext, "machine" | "token" | "askAgent" | "lineage" | "setFault"> & {
   readonly store: Pick<StateStore, "current" | "remember">;
@@ -14,7 +16,13 @@ type Local = Pick<AgentContext, "machine" | "token" | "askAgent" | "lineage" | "
 
 export class MachineBackups implements BackupKeeper {
   readonly #local: Local;
-  #running: { readonly schedule: BackupSchedule; readonly signal: AbortSignal } | undefined;
+  #running:
+    | {
+        readonly schedule: BackupSchedule;
+        readonly chains: ChainKeeper | undefined;
+        readonly signal: AbortSignal;
+      }
+    | undefined;
 
   constructor(local: Local) {
     this.#local = local;
@@ -24,7 +32,7 @@ export class MachineBackups implements BackupKeeper {
   describe(
     clusterId: string | undefined,
     now: number,
-  ): Pick<MachineStatus, "backup" | "takesBackups" | "declinesBackups" | "heldBackups"> {
+  ): Pick<MachineStatus, "backup" | "pieces" | "takesBackups" | "declinesBackups" | "heldBackups"> {
     const { machine, store } = this.#local;
     const { takesBackups, declinesBackups } = machine.policy;
     // Without `--backup-to`, use the stored status even if it is for another cluster or secret. The machine must still
@@ -35,6 +43,7 @@ export class MachineBackups implements BackupKeeper {
       takesBackups,
       declinesBackups,
       backup: declinesBackups ? undefined : known?.status,
+      pieces: this.#running?.signal.aborted ? undefined : this.#running?.chains?.status,
       heldBackups: heldBackups.length > 0 ? heldBackups : undefined,
     };
   }
@@ -43,11 +52,13 @@ export class MachineBackups implements BackupKeeper {
    * Runs the backup schedule until the signal aborts, and rejects with its reason. Without `--backup-to`, it returns at
    * once.
    */
-  async run(
-    io: BackupIo,
-    { clusterId, intervalMs }: { readonly clusterId: string; readonly intervalMs: number },
-    signal: AbortSignal,
-  ): Promise<void> {
+  async run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void> {
+    // If one of the two loops fails, end the other and its chains, because the caller starts both again.
+    await withScope(signal, (scope) => this.#run(io, options, scope));
+  }
+
+  async #run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void> {
+    const { clusterId, intervalMs } = options;
     const { machine, store, token, setFault } = this.#local;
     if (machine.policy.declinesBackups) store.remember((state) => ({ ...state, backup: undefined }));
     if (!machine.policy.takesBackups) return;
@@ -63,9 +74,11 @@ export class MachineBackups implements BackupKeeper {
     };
     // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);
+    const chains = this.#createChainKeeper(io, options, signal);
     const schedule = new BackupSchedule(io, {
       clusterId,
       intervalMs,
+      chains,
       clock,
       onLastBackup,
       onCurrent: () => setFault("backup", undefined),
@@ -78,8 +91,25 @@ export class MachineBackups implements BackupKeeper {
         setFault("backup", { code: "backup_failed", ...toProblem(error) });
       },
     });
-    this.#running = { schedule, signal };
-    await schedule.run();
+    this.#running = { schedule, chains, signal };
+    await Promise.all([schedule.run(), chains?.run(schedule.wake)]);
+  }
+
+  #createChainKeeper(io: ChainIo, options: BackupOptions, signal: AbortSignal): ChainKeeper | undefined {
+    const { memberId, intervalMs: backupIntervalMs, pieceIntervalMs: intervalMs } = options;
+    // Pieces add nothing if full backups are just as frequent.
+    if (intervalMs === 0 || intervalMs >= backupIntervalMs) return undefined;
+    const { machine, store, askAgent } = this.#local;
+    const listOthers = () => store.current.member?.members.filter(({ id }) => id !== memberId) ?? [];
+    return new ChainKeeper(io, {
+      intervalMs,
+      backupIntervalMs,
+      clock: machine.clock(signal),
+      logger: machine.logger,
+      readMember: async () => (await askAgent({ id: memberId, peerUrls: machine.contact.peerUrls }))?.member,
+      askOthers: () => Promise.all(listOthers().map((member) => askAgent(member))),
+      signal,
+    });
   }
 
   /** Implements `AgentApi.backUp`. */

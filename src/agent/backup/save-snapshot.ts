@@ -40,24 +40,36 @@ export function listSharedDisks(data: DataLocation, file: string, location: stri
     .filter(({ copies }) => copies > 0);
 }
 
-/** Saves the snapshot, checks its hash, and reads all its keys. It fails before the copies fill one of the `disks`. */
+/**
+ * Saves the snapshot, checks its hash, and reads all its keys. It fails before the copies fill one of the `disks`.
+ * @param onStart Called when the first bytes arrive. No later write is in the snapshot.
+ */
 export async function saveSnapshot(
   member: MemberConnection,
   file: string,
   disks: readonly SharedDisk[],
   signal: AbortSignal,
+  onStart: () => void,
 ): Promise<DatabaseScan> {
-  await writeFileDurably(file, 0o600, receive(member, disks, signal));
+  await writeFileDurably(file, 0o600, receive(member, disks, signal, onStart));
   return checkSnapshot(file);
 }
 
-async function* receive(member: MemberConnection, disks: readonly SharedDisk[], signal: AbortSignal) {
+async function* receive(
+  member: MemberConnection,
+  disks: readonly SharedDisk[],
+  signal: AbortSignal,
+  onStart: () => void,
+) {
   const stream = await member.stream(Maintenance.Snapshot, signal);
   stream.write({});
   stream.end();
   let isChecked = false;
   for await (const { blob, remainingBytes } of stream) {
-    if (!isChecked) for (const disk of disks) checkRoom(disk, blob.length + remainingBytes);
+    if (!isChecked) {
+      for (const disk of disks) checkRoom(disk, blob.length + remainingBytes);
+      onStart();
+    }
     isChecked = true;
     yield blob;
   }

@@ -23,6 +23,7 @@ export function createOwnConnector(
   settings: AgentSettings,
   identity: MemberIds,
   signal: AbortSignal,
+  responseBytesMax?: number,
 ): () => Promise<MemberConnection> {
   let attempts = 0;
   return async () => {
@@ -40,7 +41,7 @@ export function createOwnConnector(
       );
     // The connection checks the identity, because an advertised URL may lead to another member, or even to another
     // cluster.
-    const connection = openMember(url, access, identity);
+    const connection = openMember(url, { ...access, responseBytesMax }, identity);
     const close = (): void => connection.close();
     signal.addEventListener("abort", close);
     try {

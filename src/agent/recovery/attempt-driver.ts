@@ -214,7 +214,8 @@ export class AttemptDriver {
 
   async #fetchBackup(name: string, signal: AbortSignal): Promise<void> {
     try {
-      await this.#local.machine.disk.fetchBackup(name, this.#order.request.origin, signal);
+      const { request, reach } = this.#order;
+      await this.#local.machine.disk.fetchBackup(name, request.origin, signal, reach);
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       this.#local.markBackupDamaged(name);

@@ -4,22 +4,32 @@ import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
+import { getReach } from "../rules/backups/pieces.ts";
+import {
+  describeReach,
+  explainShortfall,
+  getAppliedPieces,
+  getReachTime,
+} from "../rules/backups/restore-target.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
-import { type DataStatus, isServing } from "../rules/machine-status.ts";
+import { type DataStatus, isServing, type ListedBackup } from "../rules/machine-status.ts";
 import { type AnsweringMachine, describeSilence, type MachineSurvey } from "../rules/machine-survey.ts";
 import { compareNames } from "../rules/members.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
-import { formatTime, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
+import { formatTime, getTarget, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
 import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
 
 const USERS_GO_BACK =
-  "Users and roles go back too. If you enabled users after that backup, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+  "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+
+const LATEST_HAS_MISTAKES =
+  "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.";
 
 /** A smaller difference between two clocks is not worth the operator's attention. */
-const CLOCK_NOTICE_MS = 60_000;
+const CLOCK_NOTICE_MS = { timed: 2000, other: 60_000 };
 const UNITS = [
   ["day", 86_400_000],
   ["hour", 3_600_000],
@@ -60,14 +70,15 @@ export function formatSources(
     chosen?.backup ??
     decision.sources.flatMap((source) => source.backup ?? []).toSorted((a, b) => b.time - a.time)[0];
   if (backup !== undefined) {
-    const { term, index } = backup.lastEntry;
-    const entry = `${backup.generation}/${term}/${index}`;
+    const { time, lastEntry } = getReach(backup);
+    const entry = `${backup.generation}/${lastEntry.term}/${lastEntry.index}`;
+    const pieces = getAppliedPieces(backup) && `, with pieces up to ${formatTime(getReachTime(backup))}`;
     rows.push([
       mark(backup === chosen?.backup, "backup"),
       "-",
       entry,
-      formatAge(now - backup.time),
-      `taken at ${formatTime(backup.time)}`,
+      formatAge(now - time),
+      `taken at ${formatTime(backup.time)}${pieces ?? ""}`,
     ]);
   }
   const silent = decision.silent.toSorted((a, b) => compareNames(a.label, b.label));
@@ -121,18 +132,18 @@ function describeData(
 export function listPlanWarnings(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
-  { origin, time }: RecoveryRequest,
+  request: RecoveryRequest,
   report: Report | undefined,
   now: number,
 ): readonly string[] {
-  const warnings = machines.flatMap(({ name, clockAheadMs, backups }) => [
-    ...(Math.abs(clockAheadMs) < CLOCK_NOTICE_MS
-      ? []
-      : [
-          `The clock of ${name} is ${formatAge(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's.`,
-        ]),
-    ...(backups?.problem === undefined ? [] : [`${name} ${backups.problem}.`]),
+  const { origin, time } = request;
+  const chosen = decision.type === "plan" ? decision.source.backup : undefined;
+  const isTimed = typeof time === "number" && chosen?.reach !== undefined;
+  const warnings = machines.flatMap((machine) => [
+    ...warnOfClock(machine, isTimed),
+    ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
   ]);
+  if (chosen !== undefined) warnings.push(...warnOfShortfall(chosen, decision, machines, request));
   for (const { name, obstacle } of decision.type === "plan" ? decision.joins : [])
     if (obstacle !== undefined) warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.`);
   if (decision.type === "plan" && decision.isLossless) return warnings;
@@ -164,6 +175,29 @@ export function listPlanWarnings(
   return warnings;
 }
 
+/** @param isTimed Whether the plan relies on the times at which single writes arrived. */
+function warnOfClock({ name, clockAheadMs }: AnsweringMachine, isTimed: boolean): readonly string[] {
+  if (Math.abs(clockAheadMs) < (isTimed ? CLOCK_NOTICE_MS.timed : CLOCK_NOTICE_MS.other)) return [];
+  const difference = `The clock of ${name} is ${formatAge(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's.`;
+  const effect = clockAheadMs > 0 ? "ends that much too early" : "INCLUDES LATER WRITES";
+  const doubt = `If it has recorded the pieces, the restore ${effect}. --revision does not depend on any clock.`;
+  return [isTimed ? `${difference} ${doubt}` : difference];
+}
+
+function warnOfShortfall(
+  chosen: ListedBackup,
+  { sources }: RecoveryDecision,
+  machines: readonly AnsweringMachine[],
+  request: RecoveryRequest,
+): readonly string[] {
+  const listed = sources.flatMap(({ backup }) => backup ?? []);
+  const revisions = machines
+    .filter(({ data }) => data?.clusterId === chosen.clusterId)
+    .map(({ data, member }) => member?.revision ?? data?.contents?.revision ?? 0);
+  const shortfall = explainShortfall(chosen, listed, getTarget(request) ?? { time: "latest" }, revisions);
+  return shortfall === undefined ? [] : [`T${shortfall.slice(1)}.`];
+}
+
 /** Says what will happen, what is lost, and what becomes of the present data. */
 export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number): readonly string[] {
   const { source, size, backsUp } = plan;
@@ -174,6 +208,8 @@ export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number
       : `, and ${joinNames(others.map(({ name }) => name))} can then join it`;
   return [
     `${source.machine.name} will start a new cluster for ${plural(size, "member")} from ${describeSource(source, request)}${joining}.`,
+    ...(source.backup === undefined ? [] : [`Its keys will be those of ${describeReach(source.backup)}.`]),
+    ...(request.time === "latest" && request.revision === undefined ? [LATEST_HAS_MISTAKES] : []),
     describeLoss(plan, request, now),
     ...(source.backup === undefined ? [] : [USERS_GO_BACK]),
     `Clients get no answer until it runs${backsUp ? ", the present state is backed up first," : ","} and each machine keeps its present data in an aside-… folder.`,
@@ -182,7 +218,7 @@ export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number
 
 function describeSource({ data, backup }: RecoverySource, { origin }: RecoveryRequest): string {
   if (backup !== undefined)
-    return `${origin?.keys === undefined ? "the" : "the other cluster's"} backup of ${formatTime(backup.time)}`;
+    return `${origin?.keys === undefined ? "the" : "the other cluster's"} backup of ${formatTime(backup.time)}${getAppliedPieces(backup) === undefined ? "" : " with its pieces"}`;
   return data?.folder === undefined ? "its own data" : `its data in ${data.folder}`;
 }
 
@@ -197,7 +233,7 @@ function describeLoss(
   if (origin?.keys !== undefined)
     return "Everything that this cluster holds now WILL BE LOST, including its users.";
   if (backup !== undefined)
-    return `Every write after that backup, which is ${formatAge(now - backup.time)} old, WILL BE LOST, and so will all v2 keys.`;
+    return `Every write after that revision, which is ${formatAge(now - getReach(backup).time)} old, WILL BE LOST, and so will all v2 keys.`;
   const age =
     data?.contents === undefined
       ? ""

@@ -20,6 +20,7 @@ import { planRecovery, type RecoveryDecision } from "../rules/recovery/plan-reco
 import {
   formatCommand,
   formatExactCommand,
+  getTarget,
   type RecoveryRequest,
 } from "../rules/recovery/recovery-request.ts";
 import { type FollowIo, followAttempt, followGrowth } from "./follow-attempt.ts";
@@ -138,9 +139,12 @@ function adviseExactCommand(cause: unknown, command: string): unknown {
 
 async function planWhenSettled(io: RecoveryIo, wanted: Omit<RecoveryRequest, "report">) {
   const { network, addresses, clock, signal } = io;
+  const target = getTarget(wanted) ?? { time: "latest" };
+  // A recovery usually takes a member's data, so it only waits for the pieces to be read if it is going to use them.
+  let readsPieces = wanted.time !== undefined;
   for (const sinceMs = clock.now(); ; await clock.sleep(POLL_MS)) {
     const hints = await io.readHints();
-    const query = { origin: wanted.origin, reusesListing: false };
+    const query = { origin: wanted.origin, reusesListing: false, pieces: { target, readsPieces } };
     const survey = await findMachines({
       network,
       addresses,
@@ -161,8 +165,10 @@ async function planWhenSettled(io: RecoveryIo, wanted: Omit<RecoveryRequest, "re
       },
     };
     const decision = planRecovery(survey, request);
-    if (clock.now() - sinceMs >= chooseSettleMs(decision, survey, request, io.waitMs))
+    if (clock.now() - sinceMs < chooseSettleMs(decision, survey, request, io.waitMs)) continue;
+    if (readsPieces || decision.type !== "plan" || decision.source.backup?.reach === undefined)
       return { decision, survey, request, hints };
+    readsPieces = true;
   }
 }
 

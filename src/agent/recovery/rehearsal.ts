@@ -42,8 +42,9 @@ export class Rehearsal {
     const local = this.#local;
     const [status, obstacle] = await Promise.all([local.inspect(query), this.#findObstacle(signal)]);
     const quotaBytes = Math.min(local.machine.policy.quotaBytes, Number.MAX_SAFE_INTEGER);
-    // A trial start may have found another version since the status was read.
-    return { ...status, obstacle, quotaBytes, programVersion: local.programVersion };
+    // A trial start may have found another version since the status was read, and has taken a while.
+    const time = local.machine.clock(signal).date();
+    return { ...status, obstacle, quotaBytes, programVersion: local.programVersion, time };
   }
 
   /** Returns the first step that would fail, if any. */

@@ -5,7 +5,7 @@ import type { Contact } from "./contact.ts";
 import type { ListedBackup, MachineStatus } from "./machine-status.ts";
 import type { ConnectionFailure } from "./machine-survey.ts";
 import type { Attempt } from "./recovery/attempt.ts";
-import type { BackupOrigin, RecoveryOrder } from "./recovery/recovery-request.ts";
+import type { BackupOrigin, RecoveryOrder, RestoreTarget } from "./recovery/recovery-request.ts";
 import type { JoinClock } from "./wait-log.ts";
 
 /** A client throws NoAnswerError, or the agent's own RefusedError or EnvironmentError. Every call is safe to repeat. */
@@ -71,6 +71,15 @@ export interface InspectionQuery {
   readonly origin?: BackupOrigin | undefined;
   /** Reuses the last listing of backups, so that a slow bucket does not keep a cluster frozen. */
   readonly reusesListing: boolean;
+  /** Without it, a new listing only has the full backups. */
+  readonly pieces?: PieceQuery | undefined;
+}
+
+export interface PieceQuery {
+  /** No backup's reach goes beyond this target. Without one, the chains of all recent backups are listed. */
+  readonly target?: RestoreTarget | undefined;
+  /** Whether to read the pieces that lead to the target. That finds any damage, and the exact revision for a time. */
+  readonly readsPieces?: boolean | undefined;
 }
 
 /** No agent of this token has answered. The call may still have taken effect. */

@@ -11,6 +11,7 @@ import {
 } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
+import type { PieceStatus, Reach } from "./backups/pieces.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage, LogPosition } from "./lineage.ts";
 import type { DataFormat, ProgramVersion } from "./membership/check-version.ts";
@@ -74,6 +75,8 @@ export interface MachineStatus extends Contact {
   readonly heldBackups?: readonly string[] | undefined;
   /** Undefined unless this machine is expected to take backups. `isBackupOverdue` evaluates it. */
   readonly backup?: BackupStatus | undefined;
+  /** Undefined unless the member runs, and continuous backup is on. */
+  readonly pieces?: PieceStatus | undefined;
   /** Whether the agent defragments, compacts and disarms the NOSPACE alarm. */
   readonly managesSpace?: boolean | undefined;
   /** The current secret, and then the previous one while it is being replaced. */
@@ -263,6 +266,8 @@ export interface ListedBackup {
   /** The backup has every write up to this entry. */
   readonly lastEntry: LogPosition;
   readonly bytes: number;
+  /** How far its pieces lead. Only set if it has any, and if the listing was asked for them. */
+  readonly reach?: Reach | undefined;
 }
 
 /**

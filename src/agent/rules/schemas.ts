@@ -15,11 +15,13 @@ import type {
   CallBackRequest,
   CallBackResult,
   InspectionQuery,
+  PieceQuery,
   RestartOrder,
   RestartResult,
 } from "./agent-api.ts";
 import type { AgentState, Greeting, HeldBackup, RememberedBackups, RememberedMember } from "./agent-state.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
+import type { PieceStatus, Reach } from "./backups/pieces.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage, LogPosition, ReplacedCluster } from "./lineage.ts";
 import type {
@@ -38,10 +40,12 @@ import type {
 } from "./machine-status.ts";
 import { type AbortedAttempt, ATTEMPT_STEPS, type Attempt, type OpenAttempt } from "./recovery/attempt.ts";
 import type {
+  AppliedPieces,
   BackupOrigin,
   RecoveryOrder,
   RecoveryRequest,
   ReportHint,
+  RestoreTarget,
   SourceId,
 } from "./recovery/recovery-request.ts";
 
@@ -262,6 +266,22 @@ export const BACKUP_REQUEST = defineObject<BackupRequest>({ taken: defineList(BA
 export const RESTART_ORDER = defineObject<RestartOrder>({ run: NAME, force: v.boolean() });
 export const RESTART_RESULT = defineObject<RestartResult>({ waitingFor: v.optional(PROSE) });
 
+const REACH = defineObject<Reach>({
+  time: TIME,
+  revision: COUNT,
+  lastEntry: LOG_POSITION,
+  bytes: COUNT,
+  isAtTarget: v.optional(v.boolean()),
+  problem: v.optional(PROSE),
+});
+
+const PIECE_STATUS = defineObject<PieceStatus>({
+  intervalMs: COUNT,
+  lagMs: v.optional(COUNT),
+  backup: v.optional(BACKUP_NAME),
+  problem: v.optional(PROSE),
+});
+
 export const LISTED_BACKUP = defineObject<ListedBackup>({
   name: BACKUP_NAME,
   time: TIME,
@@ -270,6 +290,7 @@ export const LISTED_BACKUP = defineObject<ListedBackup>({
   revision: COUNT,
   lastEntry: LOG_POSITION,
   bytes: COUNT,
+  reach: v.optional(REACH),
 });
 
 const BACKUP_LISTING = defineObject<BackupListing>({
@@ -336,6 +357,7 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   declinesBackups: v.optional(v.boolean()),
   heldBackups: v.optional(defineList(BACKUP_NAME)),
   backup: v.optional(BACKUP_STATUS),
+  pieces: v.optional(PIECE_STATUS),
   managesSpace: v.optional(v.boolean()),
   secrets: v.optional(defineList(v.object({ id: NAME, succeeds: v.optional(NAME), hasBackup: v.boolean() }))),
   version: NAME,
@@ -352,9 +374,17 @@ const BACKUP_ORIGIN = defineObject<BackupOrigin>({
   keys: v.optional(v.object({ token: definePattern(/^[0-9a-f]{48}$/), name: KEY, content: KEY })),
 });
 
+const TARGET_TIME = v.union([TIME, v.literal("latest")]);
+
+const PIECE_QUERY = defineObject<PieceQuery>({
+  target: v.optional(defineObject<RestoreTarget>({ time: TARGET_TIME, revision: v.optional(COUNT) })),
+  readsPieces: v.optional(v.boolean()),
+});
+
 export const INSPECTION_QUERY = defineObject<InspectionQuery>({
   origin: v.optional(BACKUP_ORIGIN),
   reusesListing: v.boolean(),
+  pieces: v.optional(PIECE_QUERY),
 });
 
 const REPORT_HINT = defineObject<ReportHint>({
@@ -367,7 +397,8 @@ const REPORT_HINT = defineObject<ReportHint>({
 const RECOVERY_REQUEST = defineObject<RecoveryRequest>({
   gone: defineList(NAME),
   from: v.optional(NAME),
-  time: v.optional(v.union([TIME, v.literal("latest")])),
+  time: v.optional(TARGET_TIME),
+  revision: v.optional(COUNT),
   origin: v.optional(BACKUP_ORIGIN),
   skipsBackup: v.optional(v.boolean()),
   size: v.optional(SIZE),
@@ -384,6 +415,7 @@ export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
     backup: v.optional(BACKUP_NAME),
   }),
   backupTime: v.optional(TIME),
+  reach: v.optional(defineObject<AppliedPieces>({ revision: COUNT, bytes: COUNT })),
   isLossless: v.boolean(),
   replaces: IDS,
   machines: defineList(defineObject<RecoveryOrder["machines"][number]>({ ...CONTACT_FIELDS, instance: ID })),

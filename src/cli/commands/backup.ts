@@ -2,16 +2,28 @@
 
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
-import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
+import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
+import { getReach } from "#agent/rules/backups/pieces.ts";
+import {
+  chooseListed,
+  describeReach,
+  explainShortfall,
+  findContinuousRange,
+  getAppliedPieces,
+  getReachTime,
+} from "#agent/rules/backups/restore-target.ts";
 import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
-import { UsageError } from "#lib/errors.ts";
+import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { sourceFlag } from "#lib/flags/backup-flags.ts";
+import { text, withoutVariable } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -19,7 +31,8 @@ import { defineCommand, printNote } from "../support/command.ts";
 import { defineCommandGroup } from "../support/command-group.ts";
 import { AGENT_FLAGS, type AgentValues, openAgents } from "../support/open-agents.ts";
 import { JOIN_URL_FLAGS } from "../support/open-signed-token.ts";
-import { type BackupKind, readBackups, TIME_FLAG } from "../support/read-backups.ts";
+import { prepareOutput } from "../support/prepare-output.ts";
+import { parseTarget, REVISION_FLAG } from "../support/restore-target-flags.ts";
 
 const HELP = `quorate backup: take, list and fetch a cluster's backups
 
@@ -30,6 +43,10 @@ discovery service instead of a cluster, use \`quorate registry backup\`.
 `;
 
 const HEADINGS = ["TIME", "SIZE", "GENERATION", "REVISION"];
+const PIECE_HEADINGS = ["UNTIL", "LAST-REVISION"];
+const TIME_FLAG = withoutVariable(
+  text("fetch the keys as of this moment, such as '10m ago'", "latest", "TIME|latest"),
+);
 const FOR_REGISTRY = "for a discovery service's backups, use `quorate registry backup`";
 const SOURCE_FLAGS = { "backup-from": sourceFlag("directory or s3://BUCKET/PREFIX to read backups from") };
 
@@ -44,7 +61,10 @@ Takes a backup that contains every write up to now, in each destination that the
 read back and verified. If you interrupt it, the backup in progress continues.
 `,
   examples: ["# Take a backup before a risky change\nquorate backup now"],
-  run: async (values) => print(await queryMachines(values, "now")),
+  async run(values) {
+    printTable(await queryMachines(values, "now"), false);
+    return 0;
+  },
 });
 
 const list = defineCommand({
@@ -52,6 +72,9 @@ const list = defineCommand({
   help: `quorate backup list: list the backups
 
 Usage: quorate backup list [--backup-from DIR|S3URL] [FLAGS]
+
+Each row is a full backup. With its pieces, the cluster can be restored to any moment from TIME to
+UNTIL, and to any revision from REVISION to LAST-REVISION.
 
 With --backup-from or QUORATE_BACKUP_TO, the command reads that directory or bucket directly, so it
 works without the cluster and the discovery service. Otherwise, it asks the cluster's machines which
@@ -67,19 +90,34 @@ backups they have. To ask the machines although the variable is set, add --machi
       throw new UsageError("--backup-from cannot be used together with --machine or --data-dir", {
         advice: "either read the destination directly, or ask the machines",
       });
-    if (namesMachine || values.backupFrom === "") return print(await queryMachines(values, "list"));
-    return print(await readBackups(describeKind(values), values));
+    const asksMachines = namesMachine || values.backupFrom === "";
+    const backups = asksMachines
+      ? await queryMachines(values, "list")
+      : await readDestination(readAccess(values));
+    printTable(backups, true);
+    for (const { time, reach } of backups)
+      if (reach?.problem !== undefined)
+        printNote(
+          `warning: the pieces of the backup of ${formatTime(time)} end early, because ${toPrintable(reach.problem)}`,
+        );
+    const range = findContinuousRange(backups);
+    if (range !== undefined)
+      printNote(
+        `the cluster can be restored to any moment from ${formatTime(range.from)} to ${formatTime(range.to)}`,
+      );
+    return 0;
   },
 });
 
 const fetch = defineCommand({
-  flags: { Backups: { ...SOURCE_FLAGS, time: TIME_FLAG }, Cluster: JOIN_URL_FLAGS },
+  flags: { Backups: { ...SOURCE_FLAGS, time: TIME_FLAG, revision: REVISION_FLAG }, Cluster: JOIN_URL_FLAGS },
   help: `quorate backup fetch: save a backup as an etcd snapshot
 
-Usage: quorate backup fetch FILE [--backup-from DIR|S3URL] [--time TIME] [FLAGS]
+Usage: quorate backup fetch FILE [--backup-from DIR|S3URL] [--time TIME | --revision N] [FLAGS]
 
-Decrypts the newest intact backup into FILE, which must not exist yet. The command reads the
-directory or bucket directly, so it works without the cluster and the discovery service.
+Decrypts the newest intact backup, applies its pieces, and writes the result to FILE, which must not
+exist yet. The command reads the directory or bucket directly, so it works without the cluster and
+the discovery service.
 `,
   examples: [
     "# Turn the newest backup into a snapshot for etcdutl\nquorate backup fetch snapshot.db --backup-from s3://backups/etcd",
@@ -92,23 +130,79 @@ directory or bucket directly, so it works without the cluster and the discovery 
       throw new UsageError("--backup-from is missing", {
         advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
       });
-    return print(await readBackups(describeKind(values), values, file));
+    const target = parseTarget("--time", values.time, values.revision);
+    const access = readAccess(values);
+    prepareOutput(file);
+    const fetched = await fetchIntact(access, target, file);
+    process.stdout.write(
+      `Backup of ${formatTime(fetched.time)} saved at ${file}, with ${describeReach(fetched)}\n`,
+    );
+    return 0;
   },
 });
 
 export const backup = defineCommandGroup("backup", HELP, { now, list, fetch });
 
-/** Prints a command's result, and returns its exit code. */
-function print(lines: string): number {
-  process.stdout.write(`${lines}\n`);
-  return 0;
+/** `machines` is only set if the machines were asked. */
+type Row = ListedBackup & { readonly machines?: readonly string[] };
+
+function printTable(backups: readonly Row[], showsPieces: boolean): void {
+  const rows = backups.map((backup) => {
+    const { time, bytes, generation, revision, machines } = backup;
+    const pieces = getAppliedPieces(backup)
+      ? [formatTime(getReachTime(backup)), `${getReach(backup).revision}`]
+      : ["-", "-"];
+    return [
+      ...[formatTime(time), formatHumanBytes(bytes), `${generation}`, `${revision}`],
+      ...(showsPieces ? pieces : []),
+      ...(machines === undefined ? [] : [toPrintable(machines.join(","))]),
+    ];
+  });
+  const headings = [
+    ...HEADINGS,
+    ...(showsPieces ? PIECE_HEADINGS : []),
+    ...(backups[0]?.machines ? ["MACHINES"] : []),
+  ];
+  process.stdout.write(`${alignColumns([headings, ...rows]).join("\n")}\n`);
 }
 
-function toCells({ time, bytes, generation, revision }: ListedBackup): readonly string[] {
-  return [formatTime(time), formatHumanBytes(bytes), `${generation}`, `${revision}`];
+/** @throws RefusedError backup_missing if there is no backup; BackupError. */
+async function readDestination(
+  access: BackupStoreAccess,
+  target?: RestoreTarget,
+): Promise<readonly ListedBackup[]> {
+  const backups = await listBackups({ ...access, pieces: { target, readsPieces: true } });
+  if (backups.length > 0) return backups;
+  throw new RefusedError("backup_missing", `${access.location} has no backup of this cluster`, {
+    advice: `check the location and the join URL; ${FOR_REGISTRY}`,
+  });
 }
 
-async function queryMachines(values: AgentValues, action: "now" | "list"): Promise<string> {
+/** Only falls back to an earlier backup if one is damaged. If the destination itself fails, it throws. */
+async function fetchIntact(
+  access: BackupStoreAccess,
+  target: RestoreTarget,
+  file: string,
+): Promise<ListedBackup> {
+  for (let backups = await readDestination(access, target); backups.length > 0; ) {
+    const backup = chooseListed(backups, target, access.location, "--time");
+    try {
+      await fetchBackup({ ...access, name: backup.name, file, reach: getAppliedPieces(backup) });
+      const shortfall = explainShortfall(backup, backups, target);
+      if (shortfall !== undefined) printNote(`warning: ${shortfall}`);
+      return backup;
+    } catch (error) {
+      if (!hasCode(error, "backup_damaged")) throw error;
+      printNote(`warning: ${getErrorMessage(error)}`);
+      backups = backups.filter((each) => each !== backup);
+    }
+  }
+  throw new RefusedError("backup_missing", `${access.location} has no intact backup`, {
+    advice: "check the location and the secret",
+  });
+}
+
+async function queryMachines(values: AgentValues, action: "now" | "list"): Promise<readonly Row[]> {
   const { signal } = new AbortController();
   const agents = await openAgents(values, signal);
   const { contacts, report, error }: MachineHints = agents.usesService
@@ -118,7 +212,7 @@ async function queryMachines(values: AgentValues, action: "now" | "list"): Promi
   const survey = await findMachines({
     ...agents,
     contacts,
-    query: action === "now" ? undefined : { reusesListing: false },
+    query: action === "now" ? undefined : { reusesListing: false, pieces: {} },
     date: Date.now,
     signal,
   });
@@ -132,11 +226,10 @@ async function queryMachines(values: AgentValues, action: "now" | "list"): Promi
       ? await backUpNow(agents.network, view, signal, printNote)
       : collectBackups(survey, missed);
   for (const warning of warnings) printNote(`warning: ${toPrintable(warning)}`);
-  const rows = backups.map((each) => [...toCells(each), toPrintable(each.machines.join(","))]);
-  return alignColumns([[...HEADINGS, "MACHINES"], ...rows]).join("\n");
+  return backups;
 }
 
-function describeKind(values: JoinUrlFlags): BackupKind {
+function readAccess(values: JoinUrlFlags & { readonly backupFrom: string }): BackupStoreAccess {
   const joinUrl = findJoinUrl(values);
   if (joinUrl === undefined)
     throw new UsageError("the join URL is missing", {
@@ -145,12 +238,5 @@ function describeKind(values: JoinUrlFlags): BackupKind {
   const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
   if (key === undefined)
     throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
-  return {
-    format: createEncryptedFormat(key),
-    owner: "this cluster",
-    advice: `check the location and the join URL; ${FOR_REGISTRY}`,
-    timeAdvice: "`quorate backup list` shows the times",
-    headings: HEADINGS,
-    toCells,
-  };
+  return { location: values.backupFrom, keys: deriveBackupKeys(key) };
 }

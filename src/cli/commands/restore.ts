@@ -8,20 +8,22 @@ import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
-import { parseBackupTimeFlag } from "../support/parse-backup-time.ts";
+import { parseTarget, REVISION_FLAG } from "../support/restore-target-flags.ts";
 import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
 
-const HELP = `quorate restore: restore a cluster from a backup
+const HELP = `quorate restore: take a cluster back to an earlier moment
 
 Usage: quorate restore --time TIME|latest [--yes] [FLAGS]
+       quorate restore --revision N [--yes] [FLAGS]
 
 Shows you a plan, and waits for you to confirm it. The command then stops the members, backs up
-their current state, and starts a new cluster from the newest backup that was taken at or before
-TIME. It works on a healthy cluster as well as on a broken one. The new cluster lacks every write
-since that backup, but the old data is moved aside, not deleted.
+their current state, and starts a new cluster with the keys that it had at TIME, or at revision N.
+It works on a healthy cluster as well as on a broken one. The new cluster lacks every later write,
+but the old data is moved aside, not deleted.
 
-To see which backups exist, run \`quorate backup list\`. If you repeat a restore, give a time
-instead of "latest", because the newest backup is then of the state that you wanted to undo.
+TIME is a time with its zone, such as 2026-01-31T08:09:00Z, or an age, such as '10m ago'. To see how
+far back you can go, run \`quorate backup list\`. "latest" is only a few seconds old, so it includes
+a mistake that has just been made.
 
 With --from-cluster, the command fills this cluster from the backups of another one. It only reads
 those backups, and never contacts the other cluster or its discovery service.
@@ -32,7 +34,8 @@ Exit codes: 0 the cluster accepts writes, 1 the restore stopped or failed, 2 bad
 export const restore = defineCommand({
   flags: {
     Source: {
-      time: withoutVariable(text("restore the newest backup up to this time; required", "", "TIME|latest")),
+      time: withoutVariable(text("go back to this moment; required without --revision", "", "TIME|latest")),
+      revision: REVISION_FLAG,
       "backup-from": withoutVariable(
         destinationFlag(
           "where the machines find the backups; defaults to their own QUORATE_BACKUP_TO or --backup-to",
@@ -45,13 +48,14 @@ export const restore = defineCommand({
   },
   help: HELP,
   examples: [
+    "# Undo a mistake that was made a few minutes ago\nquorate restore --time '10m ago'",
     "# Undo a mistake that was made at ten past eight\nquorate restore --time 2026-01-31T08:09:00Z",
     "# Fill a new cluster from the backups of another\nQUORATE_FROM_CLUSTER=$OLD_JOIN_URL quorate restore --time latest --backup-from s3://backups/etcd",
   ],
   run(values) {
-    const time = parseBackupTimeFlag("--time", values.time);
+    const target = parseTarget("--time", values.time, values.revision);
     const origin = parseOrigin(values.backupFrom, values.fromCluster, resolveJoinUrl(values));
-    return runRecovery(values, { time, origin, skipsBackup: values.skipBackup });
+    return runRecovery(values, { ...target, origin, skipsBackup: values.skipBackup });
   },
 });
 

@@ -1,5 +1,6 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
+import { formatAge } from "#agent/recovery/format-plan.ts";
 import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/health/assess-cluster.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { findJoinUrl } from "#client/signed/find-join-url.ts";
@@ -111,7 +112,7 @@ function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string
 }
 
 function formatText(
-  { state, clusterId, lastBackup, rows, findings, rotation, upgrade }: ClusterVerdict,
+  { state, clusterId, lastBackup, backupLagMs, rows, findings, rotation, upgrade }: ClusterVerdict,
   page: string,
 ): readonly string[] {
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
@@ -132,6 +133,7 @@ function formatText(
         ]),
     `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
     ...(lastBackup === undefined ? [] : [`Last backup: ${formatTime(lastBackup)}`]),
+    ...(backupLagMs === undefined ? [] : [`Continuous backup: complete up to ${formatAge(backupLagMs)} ago`]),
     ...(upgrade === undefined || state !== "healthy" ? [] : [`Next upgrade: ${upgrade}`]),
     `Page: ${page}`,
   ];

@@ -12,6 +12,7 @@ export const AGENT_FLAG_NAMES: readonly string[] = [
   "replace-after",
   "backup-to",
   "backup-interval",
+  "backup-piece-interval",
   "backup-keep",
   "agent-port",
 ];

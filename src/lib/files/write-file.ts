@@ -8,10 +8,17 @@ import { syncDescriptor, syncDescriptorData, syncDirectory } from "./sync-direct
 /** The prefix of unfinished files, as in etcd. Start-up removes them. */
 export const TEMPORARY_PREFIX = "tmp";
 
+/** Returns a new path for a temporary file beside `path`. */
+export function toTemporaryPath(path: string): string {
+  return join(dirname(path), `${TEMPORARY_PREFIX}${nanoid(8)}-${basename(path)}`);
+}
+
 /**
  * Returns the final name that a temporary file was going to get, or undefined if `name` is not a temporary file's name.
+ * That name may be reached through another temporary file.
  */
-export const parseTemporaryName = (name: string): string | undefined => /^tmp[\w-]{8}-(.+)$/.exec(name)?.[1];
+export const parseTemporaryName = (name: string): string | undefined =>
+  /^(?:tmp[\w-]{8}-)+(.+)$/.exec(name)?.[1];
 
 /** Large files are synced in steps, so that one long final sync does not stall the WAL. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
@@ -40,7 +47,7 @@ export async function writeFileDurably(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   { onSync, check }: WriteHooks = {},
 ): Promise<void> {
-  const temporary = join(dirname(path), `${TEMPORARY_PREFIX}${nanoid(8)}-${basename(path)}`);
+  const temporary = toTemporaryPath(path);
   try {
     const file = await wrapWriteError(path, open(temporary, "wx", mode));
     try {

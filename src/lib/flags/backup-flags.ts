@@ -26,10 +26,26 @@ export function sourceFlag(help: string): Flag<string> {
   return withoutVariable({ ...flag, parse, fallbackVariable: "QUORATE_BACKUP_TO" });
 }
 
+/** A duration, or "off", which gives 0. */
+function pieceIntervalFlag(): Flag<number> {
+  const help =
+    "time between the pieces of continuous backup, which hold the writes since the last backup, or off";
+  const flag = duration(help, "10s", 1000, 600_000);
+  const parse = (given: string): number => {
+    try {
+      return given === "off" ? 0 : flag.parse(given);
+    } catch (cause) {
+      throw new Error("expected a duration from 1s to 10m, or off", { cause });
+    }
+  };
+  return { ...flag, placeholder: "DURATION|off", parse };
+}
+
 export const BACKUP_FLAGS = {
   "backup-to": destinationFlag(
     "directory or s3://BUCKET/PREFIX for encrypted backups, or none to turn backups off; needs a join URL",
   ),
-  "backup-interval": duration("time between backups", "1h", 1000, WEEK_MS),
+  "backup-interval": duration("time between full backups", "1h", 1000, WEEK_MS),
+  "backup-piece-interval": pieceIntervalFlag(),
   "backup-keep": retentionFlag("last=6,hourly=24,daily=14,weekly=9"),
 };

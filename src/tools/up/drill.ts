@@ -6,12 +6,19 @@ import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
-import { runBackupJob } from "#agent/backup/jobs/run-job.ts";
+import { estimateFetchMemoryMib, PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
-import { assertNotFromCopy } from "#agent/rules/backups/backup-info.ts";
+import { getReach } from "#agent/rules/backups/pieces.ts";
+import {
+  chooseListed,
+  describeReach,
+  explainShortfall,
+  getAppliedPieces,
+  getReachTime,
+  toExactTarget,
+} from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { findBackup } from "#agent/rules/recovery/choose-source.ts";
-import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd/data-dir/restore-member.ts";
@@ -33,8 +40,7 @@ import type { LocalClusterOptions } from "./local-cluster.ts";
 import { formatPeerUrl, type Plan } from "./plan.ts";
 
 export interface BackupSource {
-  /** In milliseconds since 1970. */
-  readonly time: number | "latest";
+  readonly target: RestoreTarget;
   /** A directory or `s3://BUCKET/PREFIX`. */
   readonly location: string;
   readonly key: TokenKey;
@@ -50,22 +56,26 @@ const LEASE_TTL_SECONDS = 365 * 86_400;
 
 export class Drill extends CertificateAccess {
   readonly #folder: ClusterFolder;
-  readonly #time: BackupSource["time"];
+  readonly #target: RestoreTarget;
   readonly #store: BackupStoreAccess;
   #backup: ListedBackup | undefined;
 
-  constructor(folder: ClusterFolder, { time, location, key }: BackupSource) {
+  constructor(folder: ClusterFolder, { target, location, key }: BackupSource) {
     super(folder);
     this.#folder = folder;
-    this.#time = time;
+    this.#target = target;
     this.#store = { location, keys: deriveBackupKeys(key) };
   }
 
-  /** The restored backup, or undefined before `restore`. The age is in seconds. */
+  /** The restored state, or undefined before `restore`. The age is in seconds. */
   get backup(): { readonly time: string; readonly age: number; readonly revision: number } | undefined {
     if (this.#backup === undefined) return undefined;
-    const { time, revision } = this.#backup;
-    return { time: formatTime(time), age: Math.round((Date.now() - time) / 1000), revision };
+    const { time, revision } = getReach(this.#backup);
+    return {
+      time: formatTime(getReachTime(this.#backup)),
+      age: Math.round((Date.now() - time) / 1000),
+      revision,
+    };
   }
 
   adaptOptions(options: LocalClusterOptions): LocalClusterOptions {
@@ -90,15 +100,15 @@ export class Drill extends CertificateAccess {
   }
 
   /**
-   * Writes the data and the certificates of all members. It never falls back to an older backup.
+   * Writes the data and the certificates of all members. It never falls back to an older state.
    * @throws RefusedError backup_missing, backup_damaged; BackupError; EnvironmentError folder; the signal's reason.
    */
   async restore(plan: Plan, note: (line: string) => void, signal: AbortSignal): Promise<void> {
-    const backup = await this.#choose(signal);
-    const { time, generation, revision } = backup;
+    const backup = await this.#choose(note, signal);
+    const pieces = getAppliedPieces(backup) === undefined ? "" : " with its pieces";
+    const age = formatAge(Date.now() - getReach(backup).time);
     note(
-      `opening the backup of ${formatTime(time)}, which is ${formatAge(Date.now() - time)} old ` +
-        `(generation ${generation}, revision ${revision})`,
+      `opening the backup of ${formatTime(backup.time)}${pieces}: ${describeReach(backup)}, which is ${age} old`,
     );
     const file = resolve(this.#folder.path, "backup.db");
     await this.#fetch(backup, file, signal);
@@ -127,31 +137,33 @@ export class Drill extends CertificateAccess {
     };
   }
 
-  async #choose(signal: AbortSignal): Promise<ListedBackup> {
+  async #choose(note: (line: string) => void, signal: AbortSignal): Promise<ListedBackup> {
     const { location } = this.#store;
-    const input = { ...this.#store, limit: Number.POSITIVE_INFINITY };
-    const backups = await runBackupJob("listBackups", input, signal);
-    const backup = findBackup(backups, this.#time);
-    if (backup !== undefined) {
-      const isNamed = this.#time !== "latest" && formatTime(this.#time) === formatTime(backup.time);
-      if (!isNamed) assertNotFromCopy(backup, backups, "--restore");
-      return backup;
-    }
+    const target = this.#target;
+    const input = { ...this.#store, pieces: { target, readsPieces: true } };
+    const backups = await runBackupJob("listBackups", input, signal, { memoryMib: PIECES_MEMORY_MIB });
     if (backups.length === 0)
       throw new RefusedError("backup_missing", `${location} has no backup of this cluster`, {
         advice: "check the location and the join URL",
       });
-    const oldest = backups.reduce((time, each) => Math.min(time, each.time), Number.POSITIVE_INFINITY);
-    throw new RefusedError("backup_missing", `${location} has no backup from that time or earlier`, {
-      advice: `the oldest one is --restore ${formatTime(oldest)}`,
-    });
+    const backup = chooseListed(backups, target, location, "--restore");
+    const shortfall = explainShortfall(backup, backups, target);
+    if (shortfall === undefined) return backup;
+    // A nightly drill has to fail if pieces are damaged or missing, because nothing else would read them.
+    if (backup.reach?.problem !== undefined)
+      throw new RefusedError("backup_damaged", shortfall, {
+        advice: `to open what is left, use ${formatTarget(toExactTarget(backup), "--restore")} instead`,
+      });
+    note(`warning: ${shortfall}`);
+    return backup;
   }
 
-  async #fetch({ name }: ListedBackup, file: string, signal: AbortSignal): Promise<void> {
+  async #fetch(backup: ListedBackup, file: string, signal: AbortSignal): Promise<void> {
     const { location } = this.#store;
-    const input = { ...this.#store, name, file };
+    const reach = getAppliedPieces(backup);
+    const input = { ...this.#store, name: backup.name, file, reach };
     try {
-      await runBackupJob("fetchBackup", input, signal);
+      await runBackupJob("fetchBackup", input, signal, { memoryMib: estimateFetchMemoryMib(reach) });
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {

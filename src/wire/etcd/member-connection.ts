@@ -25,7 +25,10 @@ import { formatId } from "../proto/member-id.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 import { createUnavailableError, EtcdError, toEtcdError } from "./etcd-error.ts";
 
-export type ConnectionOptions = Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy">;
+export interface ConnectionOptions extends Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy"> {
+  /** A larger response fails its call. */
+  readonly responseBytesMax?: number | undefined;
+}
 
 export type MemberIdentity = Pick<ResponseHeader, "clusterId" | "memberId">;
 
@@ -35,7 +38,6 @@ export const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true 
 const LOGIN_TIMEOUT_MS = 3000;
 /** A rejected password is not sent again for this long, because each attempt costs the member a bcrypt hash. */
 const LOGIN_BACKOFF_MS = 2000;
-/** A larger response fails its call. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** Makes a member without a leader reject calls and end streams, instead of letting them wait. */
 const REQUIRE_LEADER = { hasleader: "true" };
@@ -71,6 +73,7 @@ export class MemberConnection {
       tls,
       user,
       ignoresHttpProxy = false,
+      responseBytesMax = RESPONSE_BYTES_MAX,
       identity,
     }: ConnectionOptions & { readonly identity?: MemberIdentity },
     allowance = new HandshakeAllowance(),
@@ -86,7 +89,7 @@ export class MemberConnection {
       allowance,
       ignoresHttpProxy,
       attemptsMax: 1,
-      receiveBytesMax: RESPONSE_BYTES_MAX,
+      receiveBytesMax: responseBytesMax,
       connectsOnce: identity !== undefined,
     });
   }

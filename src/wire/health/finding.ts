@@ -43,6 +43,7 @@ const SEVERITIES = {
   backup_failed: "error",
   backup_overdue: "error",
   backups_off: "error",
+  backup_lagging: "warning",
   // Security
   certificate_expired: "error",
   certificate_expires_soon: "error",

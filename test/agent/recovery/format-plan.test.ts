@@ -105,7 +105,7 @@ describe("the table of sources", () => {
   });
 });
 
-describe("the three sentences of a plan", () => {
+describe("the sentences of a plan", () => {
   it("promise no loss after comparing a majority, and leave out a machine that has left", () => {
     expect(showPlan([...ONE, makeSurvivor(3), makeSurvivor(2), makeSurvivor(4, { state: "left" })])).toEqual([
       "m1 will start a new cluster for 3 members from its own data, and m2 and m3 can then join it.",
@@ -123,16 +123,18 @@ describe("the three sentences of a plan", () => {
   it("say what a restore loses, and that it backs up first", () => {
     expect(showPlan([makeSurvivor(1, {}, BACKUP), makeSurvivor(2)], { time: "latest", size: 1 })).toEqual([
       "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z.",
-      "Every write after that backup, which is 60 minutes old, WILL BE LOST, and so will all v2 keys.",
-      "Users and roles go back too. If you enabled users after that backup, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
+      "Its keys will be those of revision 90 (2026-01-31T11:00:00Z).",
+      "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.",
+      "Every write after that revision, which is 60 minutes old, WILL BE LOST, and so will all v2 keys.",
+      "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
       "Clients get no answer until it runs, the present state is backed up first, and each machine keeps its present data in an aside-… folder.",
     ]);
   });
 
   it("say that another cluster's backup replaces everything", () => {
-    const [what, loss] = showPlan([makeMachine(1, BACKUP)], OTHER_CLUSTER);
+    const [what, ...rest] = showPlan([makeMachine(1, BACKUP)], OTHER_CLUSTER);
     expect(what).toContain("from the other cluster's backup of");
-    expect(loss).toBe("Everything that this cluster holds now WILL BE LOST, including its users.");
+    expect(rest).toContain("Everything that this cluster holds now WILL BE LOST, including its users.");
   });
 });
 

@@ -1,6 +1,6 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule and retention that keep them. */
 
-import type { AgentContext } from "#agent/agent-context.ts";
+import type { AgentContext, ChainIo } from "#agent/agent-context.ts";
 import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import { type BackupIo, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
@@ -70,7 +70,8 @@ export async function keepBackingUp(
   const { sleep } = process.clock(signal);
   const listAll = (): ListedBackup[] =>
     (listVisible(host) ?? []).map(({ listed }) => listed).toSorted(compareNewestFirst);
-  const port: BackupIo = {
+  const port: BackupIo & ChainIo = {
+    record: () => Promise.reject(new Error("continuous backup is off")),
     list: () => Promise.resolve(selectRelevant(listAll(), cluster.id)),
     async inTurn(work, isLate) {
       await sleep(world.random.between(1, 300));
@@ -116,5 +117,9 @@ export async function keepBackingUp(
     },
   };
   const intervalMs = world.settings.backupIntervalMs;
-  await context.backups.run(port, { clusterId: cluster.id, intervalMs }, signal);
+  await context.backups.run(
+    port,
+    { clusterId: cluster.id, memberId: member.id, intervalMs, pieceIntervalMs: 0 },
+    signal,
+  );
 }

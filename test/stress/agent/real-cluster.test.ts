@@ -303,13 +303,16 @@ describe("an agent", () => {
       revision,
       lastEntry: { term, index: 0 },
     };
-    const { name } = await backUpRunning({
-      ...store,
-      settings,
-      identity: { clusterId, memberId },
-      info,
-      workFolder,
-    });
+    const { name } = await backUpRunning(
+      {
+        ...store,
+        settings,
+        identity: { clusterId, memberId },
+        info,
+        workFolder,
+      },
+      () => undefined,
+    );
     expect(readdirSync(store.location)).toEqual([name]);
     expect(await listBackups({ ...store, limit: 2 })).toMatchObject([{ name, revision: later }]);
     const file = join(workFolder, "fetched.db");

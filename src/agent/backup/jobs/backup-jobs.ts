@@ -1,25 +1,34 @@
 /**
- * The jobs that store, list, download and remove backups. Those that read never write to the location, because it may
+ * The jobs that store, list, download and remove backups and their pieces. Those that read never write to the location, because it may
  * be another cluster's.
  */
 
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { withConnection } from "#agent/abort.ts";
 import { checkSnapshot, type DatabaseScan } from "#agent/member/data/database-file.ts";
+import { moveDurably } from "#agent/member/data/move-data-aside.ts";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
 import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
+import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import { selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
+import type { ChainProgress, ChainStart } from "#agent/rules/backups/pieces.ts";
 import type { RetentionFacts } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup, MemberIds } from "#agent/rules/machine-status.ts";
+import type { AppliedPieces } from "#agent/rules/recovery/recovery-request.ts";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
+import { toTemporaryPath } from "#lib/files/write-file.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
+import { applyPieces } from "../pieces/apply-pieces.ts";
+import { PieceStore } from "../pieces/piece-store.ts";
+import { ChainRecorder, RESPONSE_BYTES_MAX } from "../pieces/record-chain.ts";
 import { explainSnapshotError, listSharedDisks, readClusterHead, saveSnapshot } from "../save-snapshot.ts";
 
 export interface RunningBackupInput extends BackupStoreAccess {
@@ -37,21 +46,40 @@ export interface RunningBackupInput extends BackupStoreAccess {
 /** A signal that never aborts. A job needs no other, because the agent cancels a job by killing its process. */
 const NEVER = new AbortController().signal;
 
-/** Takes and stores the backup, without removing any older one. @throws BackupError */
-export async function backUpRunning(input: RunningBackupInput): Promise<ListedBackup> {
+/**
+ * Takes and stores the backup, without removing any older one.
+ * @param onSnapshot See `BackupTurn.save`.
+ * @throws BackupError
+ */
+export async function backUpRunning(
+  input: RunningBackupInput,
+  onSnapshot: (time: number) => void,
+): Promise<ListedBackup> {
   const { info, settings, workFolder } = input;
   useNameServers(settings.nameServers);
   const file = join(workFolder, "snapshot.db");
-  const snapshot = await takeSnapshot(input, file).catch((error: unknown) => {
+  let { time } = info;
+  const onStart = (): void => {
+    // Round up to a second, so that no write in the backup is later than the time with which it is listed.
+    time = Math.ceil(Date.now() / 1000) * 1000;
+    onSnapshot(time);
+  };
+  const snapshot = await takeSnapshot(input, file, onStart).catch((error: unknown) => {
     throw explainSnapshotError(error);
   });
   const revision = Math.max(info.revision, snapshot.revision);
   const lastEntry = { term: info.lastEntry.term, index: snapshot.index };
   const store = await openStore(input);
-  return store.add({ ...info, revision, lastEntry }, readFileChunks(file));
+  // Do not let a backup appear before its time, because a restore to the present would pass it over.
+  await sleep(Math.min(Math.max(0, time - Date.now()), 1000));
+  return store.add({ ...info, time, revision, lastEntry }, readFileChunks(file));
 }
 
-async function takeSnapshot(input: RunningBackupInput, file: string): Promise<DatabaseScan> {
+async function takeSnapshot(
+  input: RunningBackupInput,
+  file: string,
+  onStart: () => void,
+): Promise<DatabaseScan> {
   const { settings, location, workFolder } = input;
   makeDirectory(workFolder);
   const disks = listSharedDisks(settings.member, file, location);
@@ -59,7 +87,7 @@ async function takeSnapshot(input: RunningBackupInput, file: string): Promise<Da
   return withConnection(member, NEVER, async () => {
     // A stream does not log in by itself, so make an ordinary call first.
     await readClusterHead(member);
-    return saveSnapshot(member, file, disks, NEVER);
+    return saveSnapshot(member, file, disks, NEVER, onStart);
   });
 }
 
@@ -74,6 +102,21 @@ async function connectToAnyUrl({ settings, identity }: RunningBackupInput): Prom
   }
 }
 
+export interface ChainInput extends Pick<RunningBackupInput, "location" | "keys" | "settings" | "identity"> {
+  readonly start: ChainStart;
+}
+
+/** Stores the pieces of one backup, until the agent ends the job. @throws BackupError if the chain cannot go on. */
+export async function recordChain(
+  input: ChainInput,
+  onProgress: (progress: ChainProgress) => void,
+): Promise<never> {
+  const { settings, identity, start } = input;
+  useNameServers(settings.nameServers);
+  const connect = createOwnConnector(settings, identity, NEVER, RESPONSE_BYTES_MAX);
+  return new ChainRecorder({ connect, store: await PieceStore.open(input), onProgress }, start).run();
+}
+
 interface PruneInput extends BackupStoreAccess {
   /** The name of the backup that this member has just taken. */
   readonly saved: string;
@@ -81,37 +124,68 @@ interface PruneInput extends BackupStoreAccess {
   readonly facts: RetentionFacts;
 }
 
-/** Removes a cluster's expired backups. @throws BackupError */
+/** Removes a cluster's expired backups and pieces. @throws BackupError */
 export async function pruneBackups(input: PruneInput): Promise<void> {
   const store = await openStore(input);
-  await store.prune(input.saved, input.keep, input.facts);
+  const pruned = await store.prune(input.saved, input.keep, input.facts);
+  if (pruned === undefined) return;
+  const pieces = await PieceStore.open(input);
+  await pieces.prune(pruned, input.facts.heldNames);
+}
+
+interface ListInput extends BackupStoreAccess {
+  readonly limit?: number;
+  /** Selects the backups that this cluster's schedule depends on. */
+  readonly clusterId?: string;
+  readonly pieces?: PieceQuery | undefined;
+}
+
+/** Returns the newest `limit` backups, newest first. @throws BackupError */
+export async function listBackups(input: ListInput): Promise<ListedBackup[]> {
+  const { limit, clusterId, pieces } = input;
+  const store = await openStore(input);
+  const listed = await store.list();
+  const backups = (clusterId === undefined ? listed : selectRelevant(listed, clusterId)).slice(0, limit);
+  return pieces === undefined ? backups : (await PieceStore.open(input)).addReach(backups, pieces);
+}
+
+interface FetchInput extends BackupStoreAccess {
+  readonly name: string;
+  readonly file: string;
+  /** Without it, no piece is applied. */
+  readonly reach?: AppliedPieces | undefined;
+  /** See `PieceApplication`. */
+  readonly keepsHistory?: boolean;
 }
 
 /**
- * Returns the newest `limit` backups, newest first. With a `clusterId`, it only returns those that this cluster's
- * schedule depends on.
- * @throws BackupError
+ * Downloads a backup, reads all its keys, and applies its pieces. `file` only appears if all of that succeeds.
+ * @throws BackupError; RefusedError backup_damaged, backup_missing
  */
-export async function listBackups(
-  input: BackupStoreAccess & { readonly limit: number; readonly clusterId?: string },
-): Promise<ListedBackup[]> {
-  const { limit, clusterId } = input;
+export async function fetchBackup(input: FetchInput): Promise<void> {
+  const { name, file, reach, keepsHistory = true } = input;
   const store = await openStore(input);
-  const listed = await store.list();
-  return (clusterId === undefined ? listed : selectRelevant(listed, clusterId)).slice(0, limit);
+  const from = toTemporaryPath(file);
+  try {
+    const backup = await store.download(name, from);
+    await checkBackup(name, from);
+    if (reach === undefined) return moveDurably(from, file);
+    await applyPieces(await PieceStore.open(input), {
+      backup,
+      from,
+      to: file,
+      revision: reach.revision,
+      keepsHistory,
+    });
+  } finally {
+    rmSync(from, { force: true });
+  }
 }
 
-/** Downloads a backup to `file`, and reads all its keys. @throws BackupError; RefusedError backup_damaged, backup_missing */
-export async function fetchBackup(
-  input: BackupStoreAccess & { readonly name: string; readonly file: string },
-): Promise<void> {
-  const { name, file } = input;
-  const store = await openStore(input);
-  await store.download(name, file);
+async function checkBackup(name: string, file: string): Promise<void> {
   try {
     await checkSnapshot(file);
   } catch (cause) {
-    rmSync(file);
     if (!hasCode(cause, "snapshot_hash") && !hasCode(cause, "backend_damaged")) throw cause;
     throw new RefusedError("backup_damaged", `backup ${name} is damaged: ${toProblem(cause).problem}`, {
       cause,

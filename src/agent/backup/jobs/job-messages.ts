@@ -25,6 +25,13 @@ export interface JobRequest extends JobLimits {
   readonly protocol: number;
   readonly name: string;
   readonly input: unknown;
+  /** Whether the job may send `JobProgress`. An agent of version 0.4 would take that for the response. */
+  readonly wantsProgress?: boolean;
+}
+
+export interface JobProgress {
+  readonly type: "progress";
+  readonly progress: unknown;
 }
 
 /** An error as plain data, because an Error object would lose its class and its fields between processes. */

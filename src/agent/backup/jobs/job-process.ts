@@ -8,6 +8,7 @@ import {
   encodeFailure,
   JOB_PROTOCOL,
   type JobLimits,
+  type JobProgress,
   type JobRequest,
   type JobResponse,
   RESTART_ADVICE,
@@ -21,6 +22,7 @@ async function run({
   agentPid,
   memoryMib,
   stallMs,
+  wantsProgress,
 }: JobRequest): Promise<JobResponse> {
   if (protocol !== JOB_PROTOCOL)
     throw new EnvironmentError(
@@ -34,8 +36,11 @@ async function run({
   startThread(import.meta.url, "watchdog-thread", { workerData, name: "watchdog" }).unref();
   const exported: Record<string, unknown> = await JOBS[name as keyof Jobs]();
   // `runJob` has checked the input's type against the job's name.
-  const job = exported[name] as (input: unknown) => unknown;
-  return { type: "done", result: await job(input) };
+  const job = exported[name] as (input: unknown, onProgress: (progress: unknown) => void) => unknown;
+  const onProgress = (progress: unknown): void => {
+    if (wantsProgress) process.send?.({ type: "progress", progress } satisfies JobProgress);
+  };
+  return { type: "done", result: await job(input, onProgress) };
 }
 
 async function respond(request: JobRequest): Promise<void> {

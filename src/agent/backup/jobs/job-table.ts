@@ -9,11 +9,15 @@ export const JOBS = {
   listBackups: () => import("./backup-jobs.ts"),
   fetchBackup: () => import("./backup-jobs.ts"),
   backUpRunning: () => import("./backup-jobs.ts"),
+  recordChain: () => import("./backup-jobs.ts"),
   pruneBackups: () => import("./backup-jobs.ts"),
   backUpStopped: () => import("./replay-jobs.ts"),
 };
 
-/** Each module exports a function with its job's name. Its argument and its result are plain data. */
+/**
+ * Each module exports a function with its job's name. Its input and its result are plain data, and so is whatever it
+ * passes to its second argument, a function that reports progress.
+ */
 export type Jobs = {
   [Name in keyof typeof JOBS]: Awaited<ReturnType<(typeof JOBS)[Name]>> extends Record<Name, infer Job>
     ? Job

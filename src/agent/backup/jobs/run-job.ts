@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { withConnection } from "#agent/abort.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
+import type { AppliedPieces } from "#agent/rules/recovery/recovery-request.ts";
 import { EnvironmentError, getErrorMessage, hasCode, toProblem } from "#lib/errors.ts";
 import { isUpgraded, locateSibling, NO_DEBUGGER_FLAG, withCompileCache } from "#lib/start-thread.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -10,6 +11,7 @@ import {
   decodeFailure,
   JOB_PROTOCOL,
   type JobLimits,
+  type JobProgress,
   type JobRequest,
   type JobResponse,
   RESTART_ADVICE,
@@ -18,6 +20,8 @@ import type { Jobs } from "./job-table.ts";
 
 /** Enough for a backup of any size, because backups are streamed. */
 export const JOB_MEMORY_MIB = 384;
+/** Enough to hold the largest piece twice, as recording and reading it may need. */
+export const PIECES_MEMORY_MIB = 768;
 /**
  * A job has no time limit, because its duration depends on the data's size and the machine's load. It only fails once it
  * has stalled for this long, which is more than a bucket may take for one request.
@@ -26,7 +30,10 @@ const STALL_MS = 1_200_000;
 /** The rest of a job's standard error is dropped. */
 const OUTPUT_LENGTH_MAX = 1000;
 
-export type JobOptions = Partial<Pick<JobLimits, "memoryMib" | "stallMs">>;
+export interface JobOptions<Name extends keyof Jobs>
+  extends Partial<Pick<JobLimits, "memoryMib" | "stallMs">> {
+  readonly onProgress?: Parameters<Jobs[Name]>[1];
+}
 
 /**
  * Runs a job, and settles only when its process has ended. The input travels over the IPC channel, so it may hold
@@ -37,7 +44,7 @@ export async function runJob<Name extends keyof Jobs>(
   name: Name,
   input: Parameters<Jobs[Name]>[0],
   signal: AbortSignal,
-  { memoryMib = JOB_MEMORY_MIB, stallMs = STALL_MS }: JobOptions = {},
+  { memoryMib = JOB_MEMORY_MIB, stallMs = STALL_MS, onProgress }: JobOptions<Name> = {},
 ): Promise<Awaited<ReturnType<Jobs[Name]>>> {
   signal.throwIfAborted();
   const child = startProcess(name, memoryMib);
@@ -50,7 +57,8 @@ export async function runJob<Name extends keyof Jobs>(
   signal.addEventListener("abort", kill);
   child.on("error", (error) => note(error.message));
   child.stderr?.setEncoding("utf8").on("data", note);
-  child.once("message", (message: JobResponse) => {
+  child.on("message", (message: JobResponse | JobProgress) => {
+    if (message.type === "progress") return (onProgress as (progress: unknown) => void)(message.progress);
     response = message;
     // Kill the child instead of waiting for it: Node can deadlock in `process.exit`, and a connection to a bucket could
     // keep it alive.
@@ -63,6 +71,7 @@ export async function runJob<Name extends keyof Jobs>(
     agentPid: process.pid,
     memoryMib,
     stallMs,
+    wantsProgress: onProgress !== undefined,
   };
   child.once("spawn", () => child.send(request));
   const ending = await new Promise<string>((resolve) => {
@@ -96,6 +105,11 @@ function createProcessError(name: string, what: string): EnvironmentError {
   return new EnvironmentError("job_failed", `the agent's process for ${name} ${what}`, { advice });
 }
 
+/** Applying pieces keeps an index of the keys that they change. With tiny values, it is larger than the pieces. */
+export function estimateFetchMemoryMib(reach: AppliedPieces | undefined): number {
+  return reach === undefined ? JOB_MEMORY_MIB : PIECES_MEMORY_MIB + Math.ceil((4 * reach.bytes) / 2 ** 20);
+}
+
 const ADVICE = "check that the location works, and that this machine can reach it";
 /** The words after "cannot" in each job's error messages. */
 const ACTIONS = {
@@ -103,6 +117,7 @@ const ACTIONS = {
   fetchBackup: "fetch a backup",
   backUpRunning: "store a backup",
   backUpStopped: "store a backup",
+  recordChain: "continue the pieces",
   pruneBackups: "remove an old backup",
 };
 /**
@@ -119,7 +134,7 @@ export async function runBackupJob<Name extends keyof typeof ACTIONS>(
   name: Name,
   input: Parameters<Jobs[Name]>[0] & BackupStoreAccess,
   signal: AbortSignal,
-  options?: JobOptions,
+  options?: JobOptions<Name>,
 ): Promise<Awaited<ReturnType<Jobs[Name]>>> {
   signal.throwIfAborted();
   const { location } = input;

@@ -57,6 +57,8 @@ export interface BackupSettings {
   /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
   readonly to: string;
   readonly intervalMs: number;
+  /** 0 without continuous backup. */
+  readonly pieceIntervalMs: number;
   readonly keep: Retention;
 }
 

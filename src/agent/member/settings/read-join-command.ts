@@ -97,7 +97,12 @@ export function readJoinCommand(
     extraHosts: values.tlsSan,
     revoked: values.revoked,
     shared: listSharedSettings(etcd, values),
-    backup: { to: backupTo, intervalMs: values.backupInterval, keep: values.backupKeep },
+    backup: {
+      to: backupTo,
+      intervalMs: values.backupInterval,
+      pieceIntervalMs: values.backupPieceInterval,
+      keep: values.backupKeep,
+    },
     token: { joinUrl, previousJoinUrl, secretFile, tls: config.discoveryTls, proxy: config.discoveryProxy },
     nameServers: config.nameServers,
   };

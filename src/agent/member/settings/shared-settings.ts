@@ -25,6 +25,8 @@ export function listSharedSettings(etcd: EtcdCommand, values: JoinValues): Reado
     "backup-to":
       backupTo.startsWith("s3://") || ["", NO_BACKUPS].includes(backupTo) ? backupTo : "a directory",
     "backup-interval": formatDuration(values.backupInterval),
+    "backup-piece-interval":
+      values.backupPieceInterval === 0 ? "off" : formatDuration(values.backupPieceInterval),
     "backup-keep": typeof backupKeep === "object" ? formatRules(backupKeep) : String(backupKeep),
     "manage-space": String(values.manageSpace),
     "maintenance-window": maintenanceWindow?.text ?? "",

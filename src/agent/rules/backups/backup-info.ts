@@ -3,10 +3,8 @@
  * restored for a rehearsal with the same join URL. Pure.
  */
 
-import { RefusedError } from "#lib/errors.ts";
 import { EMPTY_LOG, type LogPosition } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
-import { formatTime } from "../recovery/recovery-request.ts";
 
 export interface BackupInfo {
   /** When the backup was taken, by the clock of the machine that took it, in milliseconds since 1970. */
@@ -49,20 +47,4 @@ export function findOriginal(
   return listed
     .filter((each) => each.clusterId !== clusterId && each.generation <= generation && each.time > began)
     .toSorted((a, b) => b.generation - a.generation || b.time - a.time)[0];
-}
-
-/**
- * Throws if the backup may come from a copy. This is for commands that only have the listing.
- * @param flag The command's flag for a backup's time, which the advice names.
- * @throws RefusedError other_cluster
- */
-export function assertNotFromCopy(backup: ListedBackup, listed: readonly ListedBackup[], flag: string): void {
-  const original = findOriginal(backup, listed);
-  if (original === undefined) return;
-  const choices = [original, backup].map(
-    ({ time, generation }) => `${flag} ${formatTime(time)} for generation ${generation}`,
-  );
-  throw new RefusedError("other_cluster", MAY_BE_COPY, {
-    advice: `choose with ${choices.join(", or ")}; or delete the other cluster's backups, whose names have its generation after "-g"`,
-  });
 }

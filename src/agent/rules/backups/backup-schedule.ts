@@ -41,14 +41,33 @@ export interface BackupIo {
 export interface BackupTurn {
   /** Reads the cluster's current position with a linearizable read. */
   position(): Promise<Omit<BackupInfo, "time">>;
-  /** Resolves once the backup has been read back and listed. */
-  save(info: BackupInfo): Promise<ListedBackup>;
+  /**
+   * Resolves once the backup has been read back and listed.
+   * @param onSnapshot Called before the upload, with the time that the backup gets instead of `info.time`. No write in
+   * the backup is later than that.
+   */
+  save(info: BackupInfo, onSnapshot: (time: number) => void): Promise<ListedBackup>;
+}
+
+/** Continuous backup, as the schedule sees it. */
+export interface ScheduledChains {
+  /** Whether a backup is due before its time, because a new chain is needed. */
+  readonly isBackupDue: boolean;
+  /** Called after each listing, with the cluster's backups, the newest first. A new one clears `isBackupDue`. */
+  noteBackups(backups: readonly ListedBackup[]): void;
+  /** Runs `save`, and starts the chain of that backup. */
+  saveWithChain(
+    info: BackupInfo,
+    save: (onSnapshot: (time: number) => void) => Promise<ListedBackup>,
+  ): Promise<ListedBackup>;
 }
 
 export interface ScheduleOptions {
   /** In hex, as `formatId` writes it. */
   readonly clusterId: string;
   readonly intervalMs: number;
+  /** Undefined without continuous backup. */
+  readonly chains?: ScheduledChains | undefined;
   /** The machine's `Clock`. */
   readonly clock: {
     readonly now: () => number;
@@ -91,6 +110,8 @@ export class BackupSchedule {
   #waitedMs = 0;
   #queue: Promise<unknown> = Promise.resolve();
   #wake: (() => void) | undefined;
+  /** Keeps a call of `wake` from being lost while a step runs. */
+  #isWoken = false;
 
   constructor(io: BackupIo, options: ScheduleOptions) {
     this.#io = io;
@@ -102,6 +123,12 @@ export class BackupSchedule {
     for (;;) await this.#pause(await this.#enqueue(() => this.#step()));
   }
 
+  /** Makes the schedule check at once whether a backup is due. */
+  readonly wake = (): void => {
+    this.#isWoken = true;
+    this.#wake?.();
+  };
+
   /**
    * Implements `AgentApi.backUp`. A failure is thrown to the caller. It is not passed to `onFailure`, because the
    * machine's status would then show it until the next backup, which may not be due for a long time.
@@ -109,7 +136,7 @@ export class BackupSchedule {
   async takeNow({ taken }: BackupRequest): Promise<ListedBackup> {
     const { now, sleep } = this.#options.clock;
     const take = async (turn: BackupTurn): Promise<ListedBackup> => {
-      const listed = await this.#io.list();
+      const listed = await this.#list();
       return listed.find(({ name }) => taken.includes(name)) ?? this.#save(turn, listed);
     };
     for (const startMs = now(); ; await sleep(POLL_MS)) {
@@ -118,7 +145,7 @@ export class BackupSchedule {
         const backup = await this.#enqueue(() => this.#io.inTurn(take, isLate));
         if (backup === undefined) continue;
         // Wake the schedule, so that it prunes and clears an earlier failure.
-        this.#wake?.();
+        this.wake();
         return backup;
       } catch (error) {
         if (!hasCode(error, "cluster_unavailable") || now() - startMs > REQUEST_TIMEOUT_MS.quorum)
@@ -138,7 +165,7 @@ export class BackupSchedule {
     const { date, sleep } = this.#options.clock;
     const until = date() + ms;
     const woken = new Promise<void>((resolve) => (this.#wake = resolve));
-    for (let leftMs = ms; leftMs > 0 && date() < until; leftMs -= CLOCK_CHECK_MS) {
+    for (let leftMs = ms; leftMs > 0 && date() < until && !this.#isWoken; leftMs -= CLOCK_CHECK_MS) {
       const slept = sleep(Math.min(leftMs, CLOCK_CHECK_MS)).then(() => "slept");
       if ((await Promise.race([slept, woken])) !== "slept") return;
     }
@@ -148,12 +175,13 @@ export class BackupSchedule {
   async #step(): Promise<number> {
     const { clock, intervalMs, onCurrent, onFailure } = this.#options;
     const io = this.#io;
+    this.#isWoken = false;
     try {
       // Go ahead without the turn after a long wait. Its holder may hang, or may be any client, because granting a
       // lease needs no permission. At worst this causes an extra backup.
       const isLate = clock.now() - (this.#waitingSinceMs ?? clock.now()) >= getGraceMs(intervalMs) / 2;
       const isWaiting =
-        this.#isDue(await io.list()) && !(await io.inTurn((turn) => this.#takeIfDue(turn), isLate));
+        this.#isDue(await this.#list()) && !(await io.inTurn((turn) => this.#takeIfDue(turn), isLate));
       this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? clock.now()) : undefined;
       if (this.#unpruned !== undefined) await io.prune(this.#unpruned);
       this.#unpruned = undefined;
@@ -176,14 +204,27 @@ export class BackupSchedule {
     }
   }
 
+  async #list(): Promise<readonly ListedBackup[]> {
+    const listed = await this.#io.list();
+    this.#options.chains?.noteBackups(this.#selectOwn(listed));
+    return listed;
+  }
+
+  #selectOwn(listed: readonly ListedBackup[]): readonly ListedBackup[] {
+    return listed.filter(
+      ({ clusterId, time }) => clusterId === this.#options.clusterId && !this.#failedTimes.includes(time),
+    );
+  }
+
   async #takeIfDue(turn: BackupTurn): Promise<{ readonly saved?: ListedBackup }> {
     // The member that had the turn before may have taken this backup.
-    const listed = await this.#io.list();
+    const listed = await this.#list();
     return this.#isDue(listed) ? { saved: await this.#save(turn, listed) } : {};
   }
 
   async #save(turn: BackupTurn, listed: readonly ListedBackup[]): Promise<ListedBackup> {
-    const time = this.#options.clock.date();
+    const { clock, chains } = this.#options;
+    const time = clock.date();
     const info = { ...(await turn.position()), time };
     const [newest = info] = listed;
     // Do not save a backup that ranks below a listed one: retention would delete it first, or a recovery would prefer
@@ -196,25 +237,26 @@ export class BackupSchedule {
         { advice: "if this is the current cluster, move the old backups away" },
       );
     const stillListed = this.#failedTimes.filter((failed) => listed.some((each) => each.time === failed));
-    this.#failedTimes = [...stillListed, time];
-    const saved = await turn.save(info);
+    const save = (onSnapshot?: (time: number) => void): Promise<ListedBackup> =>
+      turn.save(info, (takenAt) => {
+        this.#failedTimes = [...stillListed, takenAt];
+        onSnapshot?.(takenAt);
+      });
+    const saved = await (chains?.saveWithChain(info, save) ?? save());
     this.#failedTimes = [];
-    this.#savedAt = time;
+    this.#savedAt = saved.time;
     this.#unpruned = saved;
-    this.#noteLastBackup(time);
+    this.#noteLastBackup(saved.time);
     return saved;
   }
 
   #isDue(listed: readonly ListedBackup[]): boolean {
-    const { clusterId, clock } = this.#options;
+    const { clock, chains } = this.#options;
     const now = clock.date();
-    const own = listed.filter(
-      (each) => each.clusterId === clusterId && !this.#failedTimes.includes(each.time),
-    );
-    const times = [this.#savedAt, ...own.map(({ time }) => time)];
+    const times = [this.#savedAt, ...this.#selectOwn(listed).map(({ time }) => time)];
     // Ignore times in the future, or a member whose clock was far ahead would stop the backups.
     this.#noteLastBackup(Math.max(0, ...times.filter((time) => time <= now + CLOCK_SKEW_MAX_MS)));
-    return now >= this.#dueAt;
+    return now >= this.#dueAt || chains?.isBackupDue === true;
   }
 
   /** Records the time of the last backup, or 0 if there is none, and computes when the next one is due. */

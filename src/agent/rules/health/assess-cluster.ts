@@ -2,6 +2,7 @@
 
 import { toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { plural } from "#lib/plural.ts";
 import { CHECK_LEARNER, hasFullDisk, type JudgedMember } from "#wire/health/check-availability.ts";
 import {
   type Cause,
@@ -14,6 +15,7 @@ import {
 import { type ClusterState, judgeCluster } from "#wire/health/judge-cluster.ts";
 import { findWeakness } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
+import { isLagging } from "../backups/pieces.ts";
 import { areBackupsForgotten, toMemberBackups } from "../backups/summarize-backups.ts";
 import { listAgentAddresses } from "../contact.ts";
 import { adviseUpgrade, findReleaseForUsers } from "../etcd-releases.ts";
@@ -48,6 +50,8 @@ export interface ClusterVerdict {
   readonly size: number | undefined;
   /** When the newest known backup was taken, in milliseconds since 1970. */
   readonly lastBackup: number | undefined;
+  /** The age of the newest state that continuous backup has stored. Undefined if it is off, or has only just begun. */
+  readonly backupLagMs?: number | undefined;
   /** One for each machine that has answered and for each member that has not, sorted by name. */
   readonly rows: readonly StatusRow[];
   readonly findings: readonly Finding[];
@@ -98,12 +102,14 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
     ...listSilentRows(view, members),
   ];
   const backups = [hints.report?.lastBackup ?? 0, ...view.machines.map(({ backup }) => backup?.lastAt ?? 0)];
+  const lags = view.machines.flatMap(({ pieces }) => pieces?.lagMs ?? []);
   const hasAnswers = survey.machines.length > 0;
   return {
     state: hasAnswers ? state : "unreachable",
     clusterId: view.clusterId,
     size: view.size,
     lastBackup: Math.max(...backups) || undefined,
+    backupLagMs: lags.length === 0 ? undefined : Math.min(...lags),
     rows: rows.toSorted((a, b) => compareNames(a.name, b.name)),
     findings: hasAnswers ? findings : own,
     rotation,
@@ -407,10 +413,25 @@ function checkMember(machine: AnsweringMachine): Cause | undefined {
   const { condition, lastAt } = toMemberBackups(machine);
   if (condition === "dropped")
     return { code: "backups_off", predicate: "has been restarted without --backup-to", advice: SWITCH_ON };
+  // A failed backup has its own finding, and is the likely cause of any lag.
+  if (condition === "current") return checkLag(machine);
   if (condition !== "overdue") return undefined;
   const last = lastAt === undefined ? "there is none yet" : `the last one is from ${formatTime(lastAt)}`;
   const advice = machine.faults.some(({ kind }) => kind === "backup")
     ? "repair the failure, and then run `quorate backup now`"
     : "a backup is slow or hangs, so check the destination; restarting `quorate join` abandons that backup";
   return { code: "backup_overdue", predicate: `is overdue with a backup: ${last}`, advice };
+}
+
+function checkLag({ pieces }: AnsweringMachine): Cause | undefined {
+  if (!isLagging(pieces)) return undefined;
+  const { lagMs = 0, problem } = pieces ?? {};
+  const minutes = plural(Math.floor(lagMs / 60_000), "minute");
+  return {
+    code: "backup_lagging",
+    key: problem ?? "",
+    predicate: `has no backup of the last ${minutes} of writes${problem === undefined ? "" : `: ${problem}`}`,
+    advice:
+      "check that the destination is fast enough and lets the agents write below `pieces-`, and run `quorate backup now`",
+  };
 }

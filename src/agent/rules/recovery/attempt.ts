@@ -15,8 +15,8 @@ export interface Attempt {
   /** The IDs of the clusters that it is going to replace. */
   readonly replaces: readonly string[];
   /**
-   * The command that repeats the attempt. For a restore it has the backup's exact time, because `latest` may soon mean
-   * another backup.
+   * The command that repeats the attempt. For a restore it has the exact time or revision, because `latest` may soon mean
+   * another state.
    */
   readonly command: string;
   /** The command as the operator typed it, such as `restore --time latest`. Never suggest this one in advice. */

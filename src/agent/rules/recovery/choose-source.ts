@@ -1,13 +1,19 @@
 /** Chooses the data from which the new cluster starts. Pure. */
 import type { Problem } from "#lib/errors.ts";
 import { findOriginal, MAY_BE_COPY } from "../backups/backup-info.ts";
+import { explainTooEarly, findBackup, isNamed, toExactTarget } from "../backups/restore-target.ts";
 import { listAgentAddresses } from "../contact.ts";
 import { comparePositions, hasLostWrites, isReplaced } from "../lineage.ts";
-import { hasLeader, type ListedBackup } from "../machine-status.ts";
+import { hasLeader } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { findVersionProblem } from "./check-joins.ts";
 import type { KnownCluster } from "./known-clusters.ts";
-import { formatCommand, formatTime, type RecoveryRequest, type SourceId } from "./recovery-request.ts";
+import {
+  formatCommand,
+  type RecoveryRequest,
+  type RestoreTarget,
+  type SourceId,
+} from "./recovery-request.ts";
 import {
   hasDiskSpace,
   hasNewerLog,
@@ -22,7 +28,9 @@ export type SourceChoice =
   /** `commands` are the operator's alternatives. */
   | ({ readonly type: "no-source" | "conflict"; readonly commands: readonly RecoveryCommand[] } & Problem);
 
-export type RecoveryCommand = Pick<RecoveryRequest, "from" | "time">;
+export type RecoveryCommand = Pick<RecoveryRequest, "from" | "time" | "revision">;
+
+const LATEST: RestoreTarget = { time: "latest" };
 
 export interface SourceOptions {
   readonly machines: readonly AnsweringMachine[];
@@ -34,13 +42,16 @@ export interface SourceOptions {
   readonly reportedId?: string | undefined;
 }
 
-export function chooseSource({ from, time }: RecoveryCommand, options: SourceOptions): SourceChoice {
+export function chooseSource(
+  { from, time, revision }: RecoveryCommand,
+  options: SourceOptions,
+): SourceChoice {
   const { machines, accepted } = options;
   const sources = options.sources.filter(isUsable);
   if (time === undefined && from === undefined) return chooseNewest(options);
   const kept = sources.find((source) => isSameSource(source, accepted));
   if (kept !== undefined) return { type: "source", source: kept };
-  if (time !== undefined) return chooseBackup(time, sources, options);
+  if (time !== undefined) return chooseBackup({ time, revision }, sources, options);
 
   const stored = sources.filter(({ data }) => data !== undefined);
   const named = stored.find((source) => nameSource(source, machines) === from);
@@ -93,7 +104,7 @@ function chooseNewest(options: SourceOptions): SourceChoice {
       machines,
     );
   const original = pickBackup(
-    "latest",
+    LATEST,
     listOriginals(best, options.sources.filter(isUsable), options),
     machines,
   );
@@ -129,6 +140,7 @@ function rankWithinCluster(
         comparePositions(b.lastEntry, a.lastEntry) ||
         prefer(({ data }) => data !== undefined, a, b) ||
         prefer((source) => isSameSource(source, accepted), a, b) ||
+        (a.backup === undefined ? 0 : b.revision - a.revision) ||
         compareMachines(a, b),
     );
 }
@@ -153,13 +165,13 @@ export function findRival(
 }
 
 function chooseBackup(
-  time: number | "latest",
+  target: RestoreTarget,
   sources: readonly RecoverySource[],
   options: SourceOptions,
 ): SourceChoice {
   const { machines } = options;
-  const times = sources.flatMap(({ backup }) => backup?.time ?? []);
-  if (times.length === 0)
+  const backups = sources.flatMap(({ backup }) => backup ?? []);
+  if (backups.length === 0)
     return {
       type: "no-source",
       problem: "no machine that has answered finds an intact backup",
@@ -167,33 +179,26 @@ function chooseBackup(
         "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
       commands: [],
     };
-  const best = pickBackup(time, sources, machines);
+  const best = pickBackup(target, sources, machines);
   if (best === undefined) {
-    const oldest = Math.min(...times);
-    return {
-      type: "no-source",
-      problem: "there is no backup from that time or earlier",
-      advice: `the oldest one is --time ${formatTime(oldest)}`,
-      commands: [{ time: oldest }],
-    };
+    const { problem, advice, oldest } = explainTooEarly(backups, target, "--time");
+    return { type: "no-source", problem: `there is ${problem}`, advice, commands: [oldest] };
   }
   const originals = listOriginals(best, sources, options);
-  const original = pickBackup(time, originals, machines) ?? pickBackup("latest", originals, machines);
+  const original = pickBackup(target, originals, machines) ?? pickBackup(LATEST, originals, machines);
   if (original === undefined) return { type: "source", source: best };
-  // If the operator has named one of the two backups by its exact time, for example to resolve this conflict, use it.
-  const isNamed = ({ backup }: RecoverySource): boolean =>
-    time !== "latest" && formatTime(time) === formatTime(backup?.time ?? 0);
-  const named = [original, best].find(isNamed);
+  // If the operator has named one of the two backups exactly, for example to resolve this conflict, use it.
+  const named = [original, best].find(({ backup }) => backup !== undefined && isNamed(backup, target));
   if (named !== undefined) return { type: "source", source: named };
   if (!machines.some(({ member, data }) => hasLeader(member) && data?.clusterId === original.clusterId))
     return describeConflict(MAY_BE_COPY, [original, best], machines);
   // The original cluster is serving, so ignore the copy's backups and restore from the original's own history.
   const rest = sources.filter(({ clusterId }) => clusterId !== best.clusterId);
-  return chooseBackup(time, rest, options);
+  return chooseBackup(target, rest, options);
 }
 
 function pickBackup(
-  time: number | "latest",
+  target: RestoreTarget,
   sources: readonly RecoverySource[],
   machines: readonly AnsweringMachine[],
 ): RecoverySource | undefined {
@@ -202,7 +207,7 @@ function pickBackup(
     source.backup === undefined ? [] : [{ source, ...source.backup }],
   );
   const byMachine = backups.toSorted((a, b) => compareMachines(a.source, b.source));
-  return findBackup(byMachine, time)?.source;
+  return findBackup(byMachine, target)?.source;
 }
 
 /** If the source may be a backup from a copy of the cluster, returns the backups of the original cluster. */
@@ -225,21 +230,6 @@ function listOriginals(
   );
   const original = (isKnown ? undefined : unmoved) ?? findOriginal(backup, listed);
   return sources.filter((source) => source.backup !== undefined && source.clusterId === original?.clusterId);
-}
-
-/** Returns the backup that a restore to `time` would use. If several are equally good, it returns the first. */
-export function findBackup<T extends ListedBackup>(
-  backups: readonly T[],
-  time: number | "latest",
-): T | undefined {
-  // Ignore the milliseconds, because backups are listed with whole seconds.
-  const early = backups.filter((each) => time === "latest" || Math.floor(each.time / 1000) * 1000 <= time);
-  return early.toSorted((a, b) => {
-    const byHistory = b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry);
-    // For `latest`, compare generations and log positions first, so that a machine with a wrong clock cannot decide.
-    if (time === "latest" && byHistory !== 0) return byHistory;
-    return b.time - a.time;
-  })[0];
 }
 
 /**
@@ -278,7 +268,7 @@ export function describeConflict(
   machines: readonly AnsweringMachine[],
 ): Exclude<SourceChoice, { type: "source" }> {
   const commands = choices.map((source) =>
-    source.backup === undefined ? { from: nameSource(source, machines) } : { time: source.backup.time },
+    source.backup === undefined ? { from: nameSource(source, machines) } : toExactTarget(source.backup),
   );
   const lines = commands.map((command) => `\`quorate ${formatCommand(command)}\``);
   return { type: "conflict", problem, advice: `choose with ${lines.join(" or ")}`, commands };

@@ -1,6 +1,7 @@
 /** Turns a plan into the chosen machine's order, and checks there that the plan still holds. Pure. */
 import { RefusedError } from "#lib/errors.ts";
 import { createSupersededError } from "../agent-state.ts";
+import { getAppliedPieces } from "../backups/restore-target.ts";
 import { listAgentAddresses, toContact } from "../contact.ts";
 import { EMPTY_LOG, type Lineage, toGeneration } from "../lineage.ts";
 import type { ClusterMembers } from "../machine-status.ts";
@@ -34,6 +35,7 @@ export function createOrder(
     request: { ...request, size: plan.size },
     source: identifySource(plan.source),
     backupTime: request.time === undefined ? undefined : plan.source.backup?.time,
+    reach: plan.source.backup && getAppliedPieces(plan.source.backup),
     isLossless: plan.isLossless,
     replaces: plan.clusters.map(({ clusterId }) => clusterId),
     machines: machines.map((machine) => ({ ...toContact(machine), instance: machine.instance })),

@@ -1,4 +1,5 @@
 /** The options of `quorate recover` and `quorate restore`, and the order that the chosen machine receives. Pure. */
+import type { Reach } from "../backups/pieces.ts";
 import type { Contact } from "../contact.ts";
 import type { ClusterMembers } from "../machine-status.ts";
 
@@ -7,8 +8,9 @@ export interface RecoveryRequest {
   readonly gone: readonly string[];
   /** `NAME` or `NAME/aside-…`: the data to recover from, instead of the newest. */
   readonly from?: string | undefined;
-  /** Set for a restore: the newest backup up to this time, in milliseconds since 1970. */
-  readonly time?: number | "latest" | undefined;
+  /** Set for a restore. See `RestoreTarget` for both. */
+  readonly time?: RestoreTarget["time"] | undefined;
+  readonly revision?: number | undefined;
   /** Where a restore finds its backups, if they are not the cluster's own in `--backup-to`. */
   readonly origin?: BackupOrigin | undefined;
   /** Restores without backing up the present state first. */
@@ -17,6 +19,21 @@ export interface RecoveryRequest {
   readonly size?: number | undefined;
   /** The token's last report. It can make a plan more careful, but never chooses the data. */
   readonly report?: ReportHint | undefined;
+}
+
+/** The state to go back to. */
+export interface RestoreTarget {
+  /** In milliseconds since 1970. It is "latest" if `revision` is set, so that an agent of version 0.4 sees a restore. */
+  readonly time: number | "latest";
+  readonly revision?: number | undefined;
+}
+
+/** Returns the target of a restore, or undefined for a recovery. */
+export function getTarget({
+  time,
+  revision,
+}: Pick<RecoveryRequest, "time" | "revision">): RestoreTarget | undefined {
+  return time === undefined ? undefined : { time, revision };
 }
 
 export interface BackupOrigin {
@@ -39,6 +56,9 @@ export interface SourceId {
   readonly backup?: string | undefined;
 }
 
+/** The last revision to apply, and the size of the pieces up to there. */
+export type AppliedPieces = Pick<Reach, "revision" | "bytes">;
+
 /** The plan that the operator has accepted. The chosen machine plans again, and stops if it comes to another result. */
 export interface RecoveryOrder {
   /** The attempt's ID. */
@@ -48,6 +68,8 @@ export interface RecoveryOrder {
   readonly source: SourceId;
   /** The time of the backup that a restore has chosen, in milliseconds since 1970. */
   readonly backupTime?: number | undefined;
+  /** Set if pieces are applied to the backup. */
+  readonly reach?: AppliedPieces | undefined;
   /** Whether the plan has promised that nothing is lost. */
   readonly isLossless: boolean;
   /** The IDs of all clusters that the plan knew. */
@@ -60,18 +82,25 @@ export interface RecoveryOrder {
 export function formatCommand({
   from,
   time,
+  revision,
   origin,
-}: Pick<RecoveryRequest, "from" | "time" | "origin">): string {
+}: Pick<RecoveryRequest, "from" | "time" | "revision" | "origin">): string {
   if (time === undefined) return from === undefined ? "recover" : `recover --from ${from}`;
   // Leave out the values of these flags. They are private, and this text is not.
   const cluster = origin?.keys === undefined ? "" : " --from-cluster …";
   const location = origin?.location === undefined ? "" : " --backup-from …";
-  return `restore --time ${time === "latest" ? time : formatTime(time)}${cluster}${location}`;
+  return `restore ${formatTarget({ time, revision }, "--time")}${cluster}${location}`;
+}
+
+/** Formats a target as a command's flag. @param flag That command's flag for a time. */
+export function formatTarget({ time, revision }: RestoreTarget, flag: string): string {
+  if (revision !== undefined) return `--revision ${revision}`;
+  return `${flag} ${time === "latest" ? time : formatTime(time)}`;
 }
 
 /** The command that chooses the order's data again, even after more backups have been taken. */
-export function formatExactCommand({ request, backupTime }: RecoveryOrder): string {
-  return formatCommand({ ...request, time: backupTime ?? request.time });
+export function formatExactCommand({ request, backupTime, reach }: RecoveryOrder): string {
+  return formatCommand({ ...request, time: backupTime ?? request.time, revision: reach?.revision });
 }
 
 /** Formats a time as `quorate backup` lists it, such as `2026-01-31T08:00:00Z`. */

@@ -1,6 +1,7 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
 
 import { isMajority } from "#lib/quorum.ts";
+import { getReach } from "../backups/pieces.ts";
 import { comparePositions, type LogPosition } from "../lineage.ts";
 import { type DataStatus, isKeepingUp, type ListedBackup, type MachineStatus } from "../machine-status.ts";
 import { type AnsweringMachine, listData } from "../machine-survey.ts";
@@ -49,14 +50,27 @@ export function listDataSources(machines: readonly AnsweringMachine[]): readonly
 }
 
 /**
- * Lists the intact backups as sources. A backup in a shared location appears once for each machine that can fetch it.
+ * Lists the intact backups, with their pieces, as sources. A backup in a shared location appears once for each machine
+ * that can fetch it.
  */
 export function listBackupSources(machines: readonly AnsweringMachine[]): readonly RecoverySource[] {
   const damaged = new Set(machines.flatMap(({ backups }) => backups?.damaged ?? []));
   return machines.flatMap((machine) =>
     (machine.backups?.found ?? [])
       .filter(({ name }) => !damaged.has(name))
-      .map((backup) => ({ ...backup, machine, backup })),
+      .map((backup) => {
+        const { clusterId, generation, bytes, reach } = backup;
+        const { lastEntry, revision } = getReach(backup);
+        return {
+          machine,
+          backup,
+          clusterId,
+          generation,
+          lastEntry,
+          revision,
+          bytes: bytes + (reach?.bytes ?? 0),
+        };
+      }),
   );
 }
 

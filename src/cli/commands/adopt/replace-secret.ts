@@ -2,6 +2,7 @@
 import { readHints } from "#agent/api/find-machines.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openStore } from "#agent/backup/backup-store.ts";
+import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import { decideTakeover } from "#agent/rules/lineage.ts";
@@ -103,8 +104,10 @@ export async function finishRotation(values: AdoptValues): Promise<void> {
 
   const location = values.deleteBackups;
   if (location !== "") {
-    const store = await openStore({ location, keys: deriveBackupKeys(token.key) });
-    print(`Deleted ${plural(await store.deletePrevious(), "old backup")} in ${location}.`);
+    const access = { location, keys: deriveBackupKeys(token.key) };
+    const count = await (await openStore(access)).deletePrevious();
+    await (await PieceStore.open(access)).deletePrevious();
+    print(`Deleted ${plural(count, "old backup")} in ${location}.`);
   }
   const domain = await deletePredecessor(token, previousToken);
   print(`The old token is deleted${domain === undefined ? "" : `, and the new one owns ${domain}`}.`);

@@ -6,9 +6,9 @@ import { type BackupFormat, createEncryptedFormat, PLAIN_FORMAT } from "#agent/b
 import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
 import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
-import { defineCommand } from "#cli/support/command.ts";
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
-import { type BackupKind, readBackups, TIME_FLAG } from "#cli/support/read-backups.ts";
+import { prepareOutput } from "#cli/support/prepare-output.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
@@ -16,7 +16,7 @@ import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
-import { getErrorMessage, UsageError } from "#lib/errors.ts";
+import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { destinationFlag } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
@@ -25,6 +25,7 @@ import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
+import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const FLAGS = {
@@ -33,7 +34,7 @@ const FLAGS = {
     keep: withoutVariable(retentionFlag("24")),
     // This flag selects what the command does, so it must not default to QUORATE_BACKUP_TO, which is for a cluster.
     "backup-from": withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
-    time: TIME_FLAG,
+    time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
     "secret-file": text(
       `file with the secret that encrypts the backups, which can also be in ${SECRET_VARIABLE}`,
       "",
@@ -86,7 +87,7 @@ export const registryBackup = defineCommand({
       throw new UsageError("--to cannot be combined with --backup-from or FILE");
     if (given.has("keep") && to === "") throw new UsageError("--keep needs --to");
     if (values.time !== "" && from === "") throw new UsageError("--time needs --backup-from");
-    if (from !== "") print(await readBackups(describeKind(values.secretFile, from), values, file));
+    if (from !== "") print(await readBackups(values, file));
     else if (to !== "") print(await storeRegistry(values, given));
     else if (file !== undefined) {
       const { counts, record } = await saveRegistry(values, given, file);
@@ -102,15 +103,34 @@ export const registryBackup = defineCommand({
 
 const print = (lines: string): unknown => process.stdout.write(`${lines}\n`);
 
-function describeKind(secretFile: string, location: string): BackupKind {
-  return {
-    format: chooseFormat(secretFile, location),
-    owner: "the registry",
-    advice: "check the location and the secret; for a cluster's backups, use `quorate backup`",
-    timeAdvice: "omit --time and FILE to list the times",
-    headings: ["TIME", "SIZE"],
-    toCells: ({ time, bytes }) => [formatTime(time), formatHumanBytes(bytes)],
-  };
+/**
+ * Lists the backups, or writes the newest intact one to `file` if that is given.
+ * @returns the text to print.
+ * @throws RefusedError target_not_empty, backup_missing; BackupError.
+ */
+async function readBackups({ backupFrom: from, secretFile, time }: Values, file?: string): Promise<string> {
+  const format = chooseFormat(secretFile, from);
+  if (file !== undefined) prepareOutput(file);
+  const store = new BackupStore(await openDestination(from), format);
+  const all = await store.list();
+  const backups = all.filter((each) => time === "" || formatTime(each.time) === time);
+  if (backups.length === 0)
+    throw new RefusedError(
+      "backup_missing",
+      `${from} has no backup of the registry${time && ` from ${time}`}`,
+      {
+        advice:
+          all.length > 0
+            ? "omit --time and FILE to list the times"
+            : "check the location and the secret; for a cluster's backups, use `quorate backup`",
+      },
+    );
+  if (file === undefined) {
+    const rows = backups.map((each) => [formatTime(each.time), formatHumanBytes(each.bytes)]);
+    return alignColumns([["TIME", "SIZE"], ...rows]).join("\n");
+  }
+  const taken = await store.fetch(backups, file, (problem) => printNote(`warning: ${problem}`));
+  return `Backup of ${formatTime(taken.time)} saved at ${file}`;
 }
 
 /**

@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { withSubcommands } from "#cli/support/command-group.ts";
 import { JOIN_URL_FLAGS, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
-import { parseBackupTimeFlag } from "#cli/support/parse-backup-time.ts";
+import { parseTarget, REVISION_FLAG } from "#cli/support/restore-target-flags.ts";
 import { waitForStopSignal } from "#cli/support/stop-signal.ts";
 import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
@@ -80,8 +80,13 @@ const FLAGS = {
   },
   "Open a backup": {
     restore: withoutVariable(
-      text("start a temporary cluster from the newest backup up to this time", "", "TIME|latest"),
+      text(
+        "start a temporary cluster with a real cluster's keys as of this moment, such as '10m ago'",
+        "",
+        "TIME|latest",
+      ),
     ),
+    revision: REVISION_FLAG,
     "backup-from": sourceFlag("directory or s3://BUCKET/PREFIX to read the backup from"),
     ...JOIN_URL_FLAGS,
   },
@@ -123,9 +128,9 @@ With --signed, the cluster heals itself: press a key to destroy a machine, and w
 join. The command that you give to --exec then gets QUORATE_JOIN_URL instead of ETCD_DISCOVERY, and
 a certificate in etcdctl's variables.
 
-With --restore, the members start from a backup of a real cluster. That cluster's join URL is only
-used to decrypt the backup, so neither the cluster nor its discovery service is contacted. The
-command that you give to --exec gets root's certificate in etcdctl's variables, along with
+With --restore or --revision, the members start from the backups of a real cluster. That cluster's
+join URL is only used to decrypt them, so neither the cluster nor its discovery service is contacted.
+The command that you give to --exec gets root's certificate in etcdctl's variables, along with
 QUORATEUP_BACKUP_TIME, QUORATEUP_BACKUP_AGE (in seconds) and QUORATEUP_BACKUP_REVISION.
 `;
 
@@ -210,7 +215,7 @@ function readBackupSource(
   given: ReadonlySet<string>,
   typed: ReadonlySet<string>,
 ): BackupSource | undefined {
-  if (!given.has("restore")) {
+  if (!given.has("restore") && !given.has("revision")) {
     // Only reject flags that were typed. A member's shell has their variables set, and `quorate up` must work there
     // too.
     const stray = Object.keys(FLAGS["Open a backup"]).find((name) => typed.has(name));
@@ -231,7 +236,7 @@ function readBackupSource(
   ] as const;
   for (const [name, isSet, advice] of conflicts)
     if (isSet) throw new UsageError(`--restore and --${name} cannot be used together`, { advice });
-  const time = parseBackupTimeFlag("--restore", values.restore);
+  const target = parseTarget("--restore", values.restore, values.revision);
   if (values.backupFrom === "")
     throw new UsageError("--restore needs --backup-from", {
       advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
@@ -240,7 +245,7 @@ function readBackupSource(
   const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
   if (key === undefined)
     throw new UsageError(`${url} is an open token`, { advice: "backups need a join URL" });
-  return { time, location: values.backupFrom, key };
+  return { target, location: values.backupFrom, key };
 }
 
 async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<Drill> {

@@ -1,0 +1,156 @@
+/**
+ * Appends the events of a backup's pieces to its database. Nothing is executed: a watch event holds exactly what etcd
+ * stores for that revision (etcd `server/storage/mvcc/kvstore_txn.go`).
+ */
+import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
+import type { BboltDatabase } from "#etcd/bbolt/database.ts";
+import { BboltReader } from "#etcd/bbolt/reader.ts";
+import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
+import { encodeRevisionKey } from "#etcd/storage/revision-key.ts";
+import { withHash } from "#etcd/storage/snapshot-file.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
+import { decodeKeyValue, EventType, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import type { NamedBackup } from "../backup-store.ts";
+import { readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
+import type { PieceStore } from "./piece-store.ts";
+
+/** For a lease that had already ended when the agent asked for its TTL. */
+const UNKNOWN_TTL_SECONDS = 60;
+
+export interface PieceApplication {
+  readonly backup: NamedBackup;
+  /** The backup's snapshot. */
+  readonly from: string;
+  /** The snapshot to write, which only appears once it is complete. */
+  readonly to: string;
+  /** The last revision to apply. */
+  readonly revision: number;
+  /**
+   * Whether to keep every revision. Pieces do not record compactions, so the whole history can be far larger than the
+   * cluster's quota. Without it, the result is only valid if all its revisions are then marked as compacted.
+   */
+  readonly keepsHistory: boolean;
+}
+
+/** @throws the errors of `PieceStore.read` and of `writeFileDurably`. */
+export async function applyPieces(store: PieceStore, application: PieceApplication): Promise<void> {
+  const { backup, from, to, revision, keepsHistory } = application;
+  const database = BboltReader.open(from);
+  const pieces = new SpooledPieces(toTemporaryPath(to), backup.revision, revision);
+  try {
+    await store.read(backup, revision, (piece) => pieces.add(piece));
+    const { chunks } = layOutFile(buildBuckets(database, pieces, keepsHistory));
+    await writeFileDurably(to, 0o600, withHash(chunks()));
+  } finally {
+    database.close();
+    pieces.close();
+  }
+}
+
+/** Keeps the decrypted pieces on disk, because they are read several times, and may not fit into memory. */
+class SpooledPieces {
+  /** The items for the bucket `lease`, by ID. */
+  readonly leases = new Map<bigint, Uint8Array>();
+  readonly #fd: number;
+  readonly #lengths: number[] = [];
+  readonly #afterRevision: number;
+  readonly #lastRevision: number;
+
+  constructor(path: string, afterRevision: number, lastRevision: number) {
+    this.#fd = openSync(path, "wx+", 0o600);
+    // Without a name, the file disappears even if this process is killed.
+    rmSync(path);
+    this.#afterRevision = afterRevision;
+    this.#lastRevision = lastRevision;
+  }
+
+  add(piece: Buffer): void {
+    appendFileSync(this.#fd, piece);
+    this.#lengths.push(piece.length);
+    for (const { type, body } of readRecords(piece))
+      if (type === "lease") this.leases.set(decodeLease(body).id, Uint8Array.from(body));
+  }
+
+  /** Yields each event of the wanted revisions once, in order, with its position within its revision. */
+  *events(): Generator<WatchEvent & { readonly sub: number }> {
+    let revision = this.#afterRevision;
+    for (const response of this.#responses()) {
+      // A response has whole revisions, but may repeat earlier ones.
+      const repeatedUpTo = revision;
+      let sub = 0;
+      for (const { type, kv } of readEvents(response)) {
+        if (kv.modRevision <= repeatedUpTo) continue;
+        if (kv.modRevision > this.#lastRevision) return;
+        sub = kv.modRevision === revision ? sub + 1 : 0;
+        revision = kv.modRevision;
+        yield { type, kv, sub };
+      }
+    }
+  }
+
+  close(): void {
+    closeSync(this.#fd);
+  }
+
+  *#responses(): Generator<Uint8Array> {
+    let position = 0;
+    for (const length of this.#lengths) {
+      const piece = Buffer.alloc(length);
+      position += readSync(this.#fd, piece, 0, length, position);
+      for (const { type, body } of readRecords(piece)) if (type === "events") yield body;
+    }
+  }
+}
+
+/** The last write of a key that the pieces change. */
+interface LastPut {
+  readonly revision: number;
+  readonly lease: bigint;
+}
+
+const DELETED: LastPut = { revision: 0, lease: 0n };
+
+function buildBuckets(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: boolean): BboltBucket[] {
+  const changed = new Map<string, LastPut>();
+  for (const { type, kv } of pieces.events()) {
+    const last = type === EventType.delete ? DELETED : { revision: kv.modRevision, lease: kv.lease };
+    changed.set(decodeLatin1(kv.key), last);
+  }
+  // Drop the backup's revisions of a changed key as well, because etcd counts a key's version from its oldest revision.
+  function* listRevisions(): Generator<BboltItem> {
+    for (const item of database.items("key"))
+      if (keepsHistory || !changed.has(decodeLatin1(decodeKeyValue(item.value).key))) yield item;
+    for (const { type, kv, sub } of pieces.events()) {
+      if (!keepsHistory && changed.get(decodeLatin1(kv.key))?.revision !== kv.modRevision) continue;
+      const isDeletion = type === EventType.delete;
+      const value = encodeKeyValue(isDeletion ? newKeyValue({ key: kv.key }) : kv);
+      yield { key: encodeRevisionKey(kv.modRevision, sub, isDeletion), value };
+    }
+  }
+  const leases = listLeases(database, pieces, changed.values());
+  const others = database.listBuckets().filter((name) => name !== "key" && name !== "lease");
+  return [
+    { name: "key", items: listRevisions },
+    { name: "lease", items: () => leases },
+    ...others.map((name) => ({ name, items: () => database.items(name) })),
+  ];
+}
+
+/** Returns the backup's leases, and the newer ones that have a key. etcd would never delete a key whose lease is missing. */
+function listLeases(database: BboltDatabase, pieces: SpooledPieces, puts: Iterable<LastPut>): BboltItem[] {
+  const leases = new Map(Array.from(database.items("lease"), ({ value }) => [decodeLease(value).id, value]));
+  for (const { lease: id } of puts) {
+    if (id === 0n) continue;
+    const known = pieces.leases.get(id) ?? leases.get(id);
+    leases.set(id, known ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })));
+  }
+  const items = Array.from(leases, ([id, value]) => {
+    const key = Buffer.alloc(8);
+    key.writeBigInt64BE(id);
+    return { key, value };
+  });
+  return items.toSorted((a, b) => compareBytes(a.key, b.key));
+}

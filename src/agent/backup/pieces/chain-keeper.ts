@@ -1,0 +1,229 @@
+/**
+ * The agent's part in continuous backup. It starts a chain with each backup that this machine takes, and asks for a new
+ * backup when no machine continues a chain in its destination. The simulator runs it too.
+ */
+import { withScope } from "#agent/abort.ts";
+import type { ChainIo } from "#agent/agent-context.ts";
+import type { Clock } from "#agent/machine.ts";
+import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
+import type { ScheduledChains } from "#agent/rules/backups/backup-schedule.ts";
+import { type ChainProgress, LATE_MS, type PieceStatus } from "#agent/rules/backups/pieces.ts";
+import {
+  isServing,
+  type ListedBackup,
+  type MachineStatus,
+  type MemberStatus,
+} from "#agent/rules/machine-status.ts";
+import { toProblem } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import type { Logger } from "#lib/log/logger.ts";
+
+const CHECK_MS = 5000;
+/**
+ * How long a destination must be without a chain before a backup is due. It doubles with each such backup, so that
+ * chains that keep failing cannot cause a stream of backups.
+ */
+const REPAIR_MS = 15_000;
+/** The doubling starts afresh once there has been a chain for this long. */
+const STABLE_MS = 300_000;
+/** With this many pieces, a backup is due. A chain's listing then still takes about one request. */
+const PIECES_MAX = 1000;
+
+export interface KeeperOptions {
+  readonly intervalMs: number;
+  readonly backupIntervalMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly readMember: () => Promise<MemberStatus | undefined>;
+  readonly askOthers: () => Promise<readonly (MachineStatus | undefined)[]>;
+  /** Aborts when the member stops. */
+  readonly signal: AbortSignal;
+}
+
+interface Chain {
+  /** Undefined until the backup has been stored. */
+  backup?: ListedBackup;
+  progress: ChainProgress;
+  /** The member's auth revision before the backup. */
+  readonly authRevision: number | undefined;
+  /** Set once the chain of a newer backup runs. This chain ends when it reaches that backup's revision. */
+  lastRevision?: number;
+  stop: () => void;
+}
+
+export class ChainKeeper implements ScheduledChains {
+  isBackupDue = false;
+  readonly #io: ChainIo;
+  readonly #options: KeeperOptions;
+  readonly #startedMs: number;
+  /** The oldest comes first. */
+  #chains: readonly Chain[] = [];
+  /** The cluster's backups in this destination as of the last listing, the newest first. */
+  #backups: readonly ListedBackup[] = [];
+  /** The destination has every write up to this time, according to the chains that this agent has heard of. */
+  #completeAt: number | undefined;
+  #problem: string | undefined;
+  #repairs = 0;
+  /** Since when the destination has had a chain, or has been without one. */
+  #state: { readonly hasChain: boolean; readonly sinceMs: number } | undefined;
+
+  constructor(io: ChainIo, options: KeeperOptions) {
+    this.#io = io;
+    this.#options = options;
+    this.#startedMs = options.clock.now();
+  }
+
+  get status(): PieceStatus {
+    const { intervalMs, clock } = this.#options;
+    // Give a member that has just started the time to find the chain, before it reports the age of the full backup.
+    const isKnown = this.#completeAt !== undefined || clock.now() - this.#startedMs > LATE_MS.warning;
+    const completeAt = Math.max(this.#completeAt ?? 0, this.#backups[0]?.time ?? 0);
+    const lagMs = isKnown && completeAt > 0 ? Math.max(0, clock.date() - completeAt) : undefined;
+    const problem = this.#chains.at(-1)?.progress.problem ?? this.#problem;
+    return { intervalMs, lagMs, backup: this.#findOwnChain()?.backup?.name, problem };
+  }
+
+  /** Runs until the clock's `sleep` rejects. @param onChange Called when `isBackupDue` has changed. */
+  async run(onChange: () => void): Promise<never> {
+    const { clock, backupIntervalMs, readMember } = this.#options;
+    for (; ; await clock.sleep(CHECK_MS)) {
+      const member = await readMember();
+      const hasChain = await this.#checkChains(member);
+      // A member that does not serve can neither judge a chain nor start one.
+      if (!isServing(member)) this.#state = undefined;
+      else if (hasChain !== this.#state?.hasChain) this.#state = { hasChain, sinceMs: clock.now() };
+      const lastedMs = clock.now() - (this.#state?.sinceMs ?? clock.now());
+      if (hasChain && lastedMs >= STABLE_MS) this.#repairs = 0;
+      const waitMs = computeBackoffMs(this.#repairs + 1, { minMs: REPAIR_MS, maxMs: backupIntervalMs });
+      const isBackupDue = !hasChain && lastedMs >= waitMs;
+      if (isBackupDue === this.isBackupDue) continue;
+      this.isBackupDue = isBackupDue;
+      onChange();
+    }
+  }
+
+  noteBackups(backups: readonly ListedBackup[]): void {
+    const [newest] = backups;
+    const isNew = newest !== undefined && !this.#backups.some(({ name }) => name === newest.name);
+    this.#backups = backups;
+    if (!isNew || this.#state?.hasChain !== false) return;
+    // Whoever has taken that backup has probably begun a chain, so start waiting again.
+    if (this.isBackupDue) this.#repairs += 1;
+    this.isBackupDue = false;
+    this.#state = undefined;
+  }
+
+  async saveWithChain(
+    info: BackupInfo,
+    save: (onSnapshot: (time: number) => void) => Promise<ListedBackup>,
+  ): Promise<ListedBackup> {
+    const authRevision = (await this.#options.readMember())?.authRevision;
+    let chain: Chain | undefined;
+    try {
+      const backup = await save((time) => (chain = this.#begin({ ...info, time }, authRevision)));
+      if (chain !== undefined) chain.backup = backup;
+      this.#completeAt = Math.max(this.#completeAt ?? 0, backup.time);
+      this.noteBackups([backup, ...this.#backups]);
+      this.#retireBefore(backup);
+      return backup;
+    } catch (error) {
+      chain?.stop();
+      throw error;
+    }
+  }
+
+  /** Starts the watch before the backup is uploaded, so that neither a slow upload nor a compaction leaves a gap. */
+  #begin({ clusterId, time, revision, lastEntry }: BackupInfo, authRevision: number | undefined): Chain {
+    const { intervalMs, logger, signal } = this.#options;
+    // Each chain is a process, so keep only the previous one until this one has its backup.
+    for (const old of this.#chains.slice(0, -1)) old.stop();
+    const progress = { revision, completeAt: time, pieces: 0, hasOtherUsers: false };
+    const chain: Chain = { progress, authRevision, stop: () => undefined };
+    this.#chains = [...this.#chains, chain];
+    const forget = (): void => void (this.#chains = this.#chains.filter((each) => each !== chain));
+    const onProgress = (next: ChainProgress): void => {
+      chain.progress = next;
+      if (chain.backup === undefined) return;
+      this.#completeAt = Math.max(this.#completeAt ?? 0, next.completeAt);
+      if (next.pieces > 0) this.#problem = undefined;
+      this.#stopIfRetired(chain);
+    };
+    void withScope(signal, async (scope, cancel) => {
+      chain.stop = () => {
+        forget();
+        cancel();
+      };
+      try {
+        await this.#io.record({ clusterId, time, revision, lastEntry, intervalMs }, onProgress, scope);
+      } catch (error) {
+        forget();
+        if (scope.aborted) return;
+        this.#problem = toProblem(error).problem;
+        logger.warn("continuous backup has stopped, so a new full backup will follow", { error });
+      }
+    });
+    return chain;
+  }
+
+  /** Returns whether some machine continues a chain in this destination, and ends the chains that are superseded. */
+  async #checkChains(member: MemberStatus | undefined): Promise<boolean> {
+    const { askOthers, clock } = this.#options;
+    for (const chain of this.#chains) this.#stopIfRetired(chain);
+    const own = this.#findOwnChain();
+    const isEnough = own !== undefined && !needsNewBackup(own, member);
+    if (isEnough && own.backup?.name === this.#backups[0]?.name) return true;
+    let hasChain = isEnough;
+    for (const machine of await askOthers()) {
+      const { backup: name, lagMs = Number.POSITIVE_INFINITY } = machine?.pieces ?? {};
+      // A backup that this machine does not list is in another destination, or is newer than the listing.
+      const backup = this.#backups.find((each) => each.name === name);
+      if (backup === undefined) continue;
+      this.#completeAt = Math.max(this.#completeAt ?? 0, clock.date() - lagMs);
+      this.#retireBefore(backup);
+      // The chain of an older backup has the same old users as this machine's.
+      hasChain ||= this.#findOwnChain() === undefined;
+    }
+    return hasChain;
+  }
+
+  /** Returns the chain that this machine continues, unless it is behind or superseded. */
+  #findOwnChain(): Chain | undefined {
+    return this.#chains.findLast(
+      (chain) =>
+        this.#backups.some(({ name }) => name === chain.backup?.name) &&
+        chain.lastRevision === undefined &&
+        !this.#isBehind(chain),
+    );
+  }
+
+  #isBehind({ progress }: Chain): boolean {
+    const { clock, intervalMs } = this.#options;
+    return clock.date() - progress.completeAt > intervalMs + LATE_MS.chain;
+  }
+
+  /** Lets the chains of older backups end, because this backup has a chain of its own. */
+  #retireBefore(backup: ListedBackup): void {
+    const findRank = (wanted: ListedBackup): number =>
+      this.#backups.findIndex(({ name }) => name === wanted.name);
+    for (const chain of this.#chains) {
+      if (chain.backup === undefined) continue;
+      const rank = findRank(chain.backup);
+      if (rank === -1 || rank > findRank(backup)) chain.lastRevision ??= backup.revision;
+      this.#stopIfRetired(chain);
+    }
+  }
+
+  /** A superseded chain goes on until it reaches the next backup, so that every moment in between can be restored. */
+  #stopIfRetired(chain: Chain): void {
+    const { lastRevision, progress } = chain;
+    if (lastRevision !== undefined && (progress.revision >= lastRevision || this.#isBehind(chain)))
+      chain.stop();
+  }
+}
+
+/** Pieces only hold keys, so a change of the users or their roles needs a new backup, as does a long chain. */
+function needsNewBackup({ progress, authRevision }: Chain, member: MemberStatus | undefined): boolean {
+  const current = member?.authRevision;
+  const hasOtherAuth = current !== undefined && authRevision !== undefined && current !== authRevision;
+  return hasOtherAuth || progress.hasOtherUsers || progress.pieces >= PIECES_MAX;
+}

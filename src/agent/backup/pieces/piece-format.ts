@@ -1,0 +1,108 @@
+/** The names and contents of pieces. docs/internals/backups.md describes both. */
+import type { ChainId, PieceInfo } from "#agent/rules/backups/pieces.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { EVENT, type Event, type KeyValue, readEvent } from "#wire/proto/gen/kv.ts";
+import { Reader } from "#wire/proto/wire.ts";
+import { abbreviateToken } from "#wire/signed/messages.ts";
+import { type BackupKeys, formatTimestamp, isSameName, parseTimestamp, signName } from "../backup-format.ts";
+
+/** Returns the folder that holds all of a token's chains. */
+export function getPiecesFolder({ token }: BackupKeys): string {
+  return `pieces-${abbreviateToken(token)}/`;
+}
+
+export function getChainFolder(keys: BackupKeys, { time, clusterId }: ChainId): string {
+  return `${getPiecesFolder(keys)}${formatTimestamp(time)}-${clusterId}/`;
+}
+
+/** Returns the chain in whose folder a file is, or undefined if it is not in any. */
+export function parseChain(keys: BackupKeys, name: string): ChainId | undefined {
+  const [, timestamp = "", clusterId = ""] = /^[^/]+\/([\d.TZ]+)-([0-9a-f]{1,16})\//.exec(name) ?? [];
+  const chain = { time: parseTimestamp(timestamp), clusterId };
+  return Number.isNaN(chain.time) || !name.startsWith(getChainFolder(keys, chain)) ? undefined : chain;
+}
+
+/** The MAC also covers the folder, so a piece is only valid in its own chain. */
+export function formatPieceName(keys: BackupKeys, chain: ChainId, piece: PieceInfo): string {
+  const { time, firstRevision, revision, lastEntry } = piece;
+  const position = `r${firstRevision}-r${revision}-t${lastEntry.term}-i${lastEntry.index}`;
+  return `${signName(keys, `${getChainFolder(keys, chain)}${formatTimestamp(time)}-${position}`)}.piece`;
+}
+
+const PIECE_NAME = /\/([\d.TZ]+)-r(\d{1,16})-r(\d{1,16})-t(\d{1,16})-i(\d{1,16})-[0-9a-f]+\.piece$/;
+
+/** Returns undefined for any name that `formatPieceName` could not have produced for this chain. */
+export function parsePieceName(keys: BackupKeys, chain: ChainId, name: string): PieceInfo | undefined {
+  const [, timestamp = "", first, last, term, index] = PIECE_NAME.exec(name) ?? [];
+  const time = parseTimestamp(timestamp);
+  if (Number.isNaN(time)) return undefined;
+  const lastEntry = { term: Number(term), index: Number(index) };
+  const piece = { time, firstRevision: Number(first), revision: Number(last), lastEntry };
+  return isSameName(name, formatPieceName(keys, chain, piece)) ? piece : undefined;
+}
+
+/**
+ * A piece's content is a series of records. The body of an `events` record is a WatchResponse exactly as the member sent
+ * it, and that of a `lease` record is an item of etcd's bucket `lease`.
+ */
+export interface PieceRecord {
+  readonly type: (typeof RECORD_TYPES)[number];
+  /** When the response arrived, in milliseconds since 1970. 0 for a lease. */
+  readonly time: number;
+  /** The response's last revision. 0 for a lease. */
+  readonly revision: number;
+  readonly body: Uint8Array;
+}
+
+const RECORD_TYPES = ["events", "lease"] as const;
+/** One byte for the type, eight each for the time and the revision, and four for the length of the body. */
+const HEAD_BYTES = 21;
+
+/** Returns the head and the body separately, so that a huge body is not copied. */
+export function encodeRecord({ type, time, revision, body }: PieceRecord): readonly Uint8Array[] {
+  const head = Buffer.allocUnsafe(HEAD_BYTES);
+  head.writeUInt8(RECORD_TYPES.indexOf(type), 0);
+  head.writeDoubleBE(time, 1);
+  head.writeDoubleBE(revision, 9);
+  head.writeUInt32BE(body.length, 17);
+  return [head, body];
+}
+
+/** Yields the records of a decrypted piece. @throws RefusedError backup_damaged */
+export function* readRecords(piece: Buffer): Generator<PieceRecord> {
+  for (let at = 0; at < piece.length; ) {
+    const start = at + HEAD_BYTES;
+    const end = start > piece.length ? start : start + piece.readUInt32BE(at + 17);
+    const type = RECORD_TYPES[piece.readUInt8(at)];
+    if (type === undefined || end > piece.length)
+      throw new RefusedError("backup_damaged", `its record at byte ${at} is unknown or cut off`);
+    const body = piece.subarray(start, end);
+    yield { type, time: piece.readDoubleBE(at + 1), revision: piece.readDoubleBE(at + 9), body };
+    at = end;
+  }
+}
+
+/** The field `events` of a WatchResponse (etcd `api/etcdserverpb/rpc.proto`). */
+const EVENTS_FIELD = 11;
+
+export interface WatchEvent extends Pick<Event, "type"> {
+  readonly kv: KeyValue;
+}
+
+/**
+ * Yields the events of an encoded WatchResponse one by one. Decoding them all at once would take hundreds of megabytes
+ * after a request that has deleted a million keys.
+ * @throws RefusedError malformed_message
+ */
+export function* readEvents(response: Uint8Array): Generator<WatchEvent> {
+  const reader = new Reader(response, "WatchResponse");
+  while (reader.next()) {
+    if (reader.field !== EVENTS_FIELD) {
+      reader.skip();
+      continue;
+    }
+    const { type, kv } = readEvent(reader.message("Event"), EVENT);
+    if (kv === undefined || !("key" in kv)) throw reader.createError("an event has no key");
+    yield { type, kv };
+  }
+}

@@ -1,0 +1,249 @@
+/** The pieces of one token in one destination. */
+
+import { basename } from "node:path";
+import type { PieceQuery } from "#agent/rules/agent-api.ts";
+import {
+  type ChainId,
+  extendReach,
+  followChain,
+  type ListedPiece,
+  type PieceInfo,
+  type PrunedBackups,
+  type Reach,
+  selectExpiredChains,
+  startReach,
+} from "#agent/rules/backups/pieces.ts";
+import { findBackup, isAfterTarget, listBefore } from "#agent/rules/backups/restore-target.ts";
+import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
+import { parseTemporaryName } from "#lib/files/write-file.ts";
+import { type BackupKeys, createEncryptedFormat } from "../backup-format.ts";
+import { type BackupStoreAccess, type NamedBackup, openDestination, toBackupError } from "../backup-store.ts";
+import type { Chunks, Destination } from "../destination.ts";
+import {
+  formatPieceName,
+  getChainFolder,
+  getPiecesFolder,
+  parseChain,
+  parsePieceName,
+  readRecords,
+} from "./piece-format.ts";
+
+/** The most files to take from one listing, because a hostile destination could send an endless one. */
+const LISTED_MAX = 50_000;
+/**
+ * How many chains to list, because each costs a request. For a target, only the chains of the closest backups can reach
+ * it. A full list has more than the default retention keeps.
+ */
+const CHAINS_MAX = { target: 4, all: 64 };
+/** How many requests run at once, and how many bytes of pieces they may fetch together. */
+const BATCH = { count: 8, bytes: 32_000_000 };
+
+/** Every method throws BackupError if the destination fails. */
+export class PieceStore {
+  readonly #destination: Destination;
+  readonly #keys: BackupKeys;
+
+  constructor(destination: Destination, keys: BackupKeys) {
+    this.#destination = destination;
+    this.#keys = keys;
+  }
+
+  /** Contacts no destination. */
+  static async open({ location, keys }: BackupStoreAccess): Promise<PieceStore> {
+    return new PieceStore(await openDestination(location), keys);
+  }
+
+  /** Stores a piece with one request. Unlike a backup, it is not read back, which would double the cost. */
+  add(chain: ChainId, piece: PieceInfo, plain: Chunks): Promise<void> {
+    const name = formatPieceName(this.#keys, chain, piece);
+    const sealed = createEncryptedFormat(this.#keys).seal(name, plain);
+    return this.#runStep("store a piece", () => this.#destination.put(name, sealed));
+  }
+
+  /**
+   * Returns the backups, in the same order, with the `reach` of those that have pieces and matter to the query. With
+   * `readsPieces`, the reach of the backup that `findBackup` chooses has been verified, and ends exactly at the target.
+   */
+  async addReach(backups: readonly ListedBackup[], query: PieceQuery): Promise<ListedBackup[]> {
+    const { target, readsPieces } = query;
+    const relevant = target === undefined ? backups.slice(0, CHAINS_MAX.all) : selectClosest(backups, target);
+    const reaches = new Map<string, Reach>();
+    const unread = new Map<string, Chain>();
+    for await (const chain of mapInBatches(
+      relevant,
+      () => 0,
+      (backup) => this.#listChain(backup),
+    )) {
+      if (chain.pieces.length === 0 && chain.reach.problem === undefined) continue;
+      reaches.set(chain.backup.name, chain.reach);
+      unread.set(chain.backup.name, chain);
+    }
+    const withReach = (): ListedBackup[] =>
+      backups.map((backup) => ({ ...backup, reach: reaches.get(backup.name) }));
+    if (target === undefined) return withReach();
+    // Reading a chain can only shorten its reach, so another backup may be the best one afterwards.
+    while (readsPieces) {
+      const chain = unread.get(findBackup(withReach(), target)?.name ?? "");
+      if (chain === undefined) break;
+      unread.delete(chain.backup.name);
+      reaches.set(chain.backup.name, await this.#readChain(chain, target, () => undefined));
+    }
+    // A plan may still choose another backup, for example because the best one is damaged.
+    for (const { backup, pieces } of unread.values()) {
+      const early = pieces.filter((piece) => !isAfterTarget(piece, target));
+      if (early.length < pieces.length) reaches.set(backup.name, followChain(backup, early).reach);
+    }
+    return withReach();
+  }
+
+  /**
+   * Passes each decrypted piece to `use`, in order, until one of them has the revision.
+   * @throws RefusedError backup_missing if the chain no longer gets that far.
+   */
+  async read(backup: NamedBackup, revision: number, use: (piece: Buffer) => void): Promise<void> {
+    const reach = await this.#readChain(await this.#listChain(backup), { time: "latest", revision }, use);
+    if (reach.revision === revision) return;
+    throw new RefusedError(
+      "backup_missing",
+      `the pieces of backup ${backup.name} end at revision ${reach.revision} instead of ${revision}, because ${reach.problem ?? "the later ones are missing"}`,
+      { advice: "run the command again to see how far the backups reach now" },
+    );
+  }
+
+  /** Removes the chains that have expired. Whatever a huge listing leaves out is removed after a later backup. */
+  prune(backups: PrunedBackups<ListedBackup>, heldNames: readonly string[]): Promise<void> {
+    return this.#runStep("remove old pieces", async () => {
+      const chains = new Map<string, ChainId>();
+      let count = 0;
+      for await (const { name } of this.#destination.list(getPiecesFolder(this.#keys))) {
+        const chain = parseChain(this.#keys, name);
+        if (chain !== undefined) chains.set(getChainFolder(this.#keys, chain), chain);
+        count += 1;
+        if (count === LISTED_MAX) break;
+      }
+      for (const chain of selectExpiredChains([...chains.values()], backups, heldNames))
+        await this.#destination.removeFolder(getChainFolder(this.#keys, chain));
+    });
+  }
+
+  /** Deletes all pieces of the previous secret. */
+  async deletePrevious(): Promise<void> {
+    const { previous } = this.#keys;
+    if (previous === undefined) return;
+    await this.#runStep("remove old pieces", () => this.#destination.removeFolder(getPiecesFolder(previous)));
+  }
+
+  #listChain(backup: NamedBackup): Promise<Chain> {
+    const { previous } = this.#keys;
+    const isPrevious = previous !== undefined && createEncryptedFormat(previous).parse(backup.name);
+    const keys = isPrevious ? previous : this.#keys;
+    return this.#runStep("list the pieces", async () => {
+      const listed: ListedPiece[] = [];
+      let foreign: string | undefined;
+      let count = 0;
+      for await (const { name, bytes } of this.#destination.list(getChainFolder(keys, backup))) {
+        count += 1;
+        if (count > LISTED_MAX) throw new Error(`one backup has more than ${LISTED_MAX} of them`);
+        const piece = parsePieceName(keys, backup, name);
+        if (piece !== undefined)
+          listed.push({ ...piece, name, bytes: Number.isSafeInteger(bytes) ? Math.max(0, bytes) : 0 });
+        else if (name.endsWith(".piece") && parseTemporaryName(basename(name)) === undefined)
+          foreign = `a piece in ${getChainFolder(keys, backup)} was renamed, or belongs to another backup`;
+      }
+      const { pieces, reach } = followChain(backup, listed);
+      return { backup, keys, pieces, reach: { ...reach, problem: reach.problem ?? foreign } };
+    });
+  }
+
+  /** Reads a chain up to the target, or up to its first damaged piece, and returns how far it got. */
+  #readChain(chain: Chain, target: RestoreTarget, use: (piece: Buffer) => void): Promise<Reach> {
+    const last = chain.pieces.findIndex(
+      (piece) => isAfterTarget(piece, target) || piece.revision === target.revision,
+    );
+    const needed = last === -1 ? chain.pieces : chain.pieces.slice(0, last + 1);
+    const download = async (piece: ListedPiece) => ({
+      piece,
+      content: await this.#download(chain.keys, piece),
+    });
+    return this.#runStep("fetch a piece", async () => {
+      let reach = startReach(chain.backup);
+      for await (const { piece, content } of mapInBatches(needed, ({ bytes }) => bytes, download)) {
+        if (typeof content === "string") return { ...reach, problem: content };
+        use(content);
+        if (isAfterTarget(piece, target)) return stopAtTarget(reach, content, target);
+        reach = extendReach(reach, piece);
+      }
+      return last === -1 ? chain.reach : reach;
+    });
+  }
+
+  /** Returns the decrypted piece, or says why it is damaged. */
+  async #download(keys: BackupKeys, { name }: ListedPiece): Promise<Buffer | string> {
+    const chunks: Uint8Array[] = [];
+    try {
+      for await (const chunk of createEncryptedFormat(keys).open(name, this.#destination.get(name)))
+        chunks.push(chunk);
+    } catch (error) {
+      if (!hasCode(error, "backup_damaged")) throw error;
+      return `piece ${name} is damaged: ${getErrorMessage(error)}`;
+    }
+    return Buffer.concat(chunks);
+  }
+
+  #runStep<T>(action: string, work: () => Promise<T>): Promise<T> {
+    const { location } = this.#destination;
+    return work().catch((error: unknown) => Promise.reject(toBackupError(action, location, error)));
+  }
+}
+
+interface Chain {
+  readonly backup: NamedBackup;
+  /** The keys of the backup's secret, which may be the previous one. */
+  readonly keys: BackupKeys;
+  readonly pieces: readonly ListedPiece[];
+  /** According to the names alone. */
+  readonly reach: Reach;
+}
+
+/** Also selects the closest backup of the cluster before, because the closest one may only come from a copy of that. */
+function selectClosest(backups: readonly ListedBackup[], target: RestoreTarget): readonly ListedBackup[] {
+  const early = listBefore(backups, target);
+  const other = early.find(({ clusterId }) => clusterId !== early[0]?.clusterId);
+  return early.filter((backup, rank) => rank < CHAINS_MAX.target || backup === other);
+}
+
+/** Adds the part of a piece that comes before the target. */
+function stopAtTarget(before: Reach, piece: Buffer, target: RestoreTarget): Reach {
+  let point = before;
+  for (const record of readRecords(piece)) {
+    if (record.type !== "events" || record.revision <= point.revision) continue;
+    const isLate = isAfterTarget(record, target);
+    // A record can hold several revisions, which have all arrived at the same time.
+    const revision = isLate ? (target.revision ?? point.revision) : record.revision;
+    if (revision > point.revision) point = { ...point, revision, time: record.time };
+    if (isLate) break;
+  }
+  return { ...extendReach(before, { ...point, bytes: piece.length }), isAtTarget: true };
+}
+
+/** Yields the results in order, while it works on a few items at once. */
+async function* mapInBatches<Item, Result>(
+  items: readonly Item[],
+  getBytes: (item: Item) => number,
+  work: (item: Item) => Promise<Result>,
+): AsyncGenerator<Result> {
+  let batch: Item[] = [];
+  let bytes = 0;
+  for (const item of items) {
+    if (batch.length === BATCH.count || bytes + getBytes(item) > BATCH.bytes) {
+      yield* await Promise.all(batch.map(work));
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(item);
+    bytes += getBytes(item);
+  }
+  yield* await Promise.all(batch.map(work));
+}

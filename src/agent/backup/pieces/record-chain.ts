@@ -1,0 +1,251 @@
+/**
+ * Watches all keys of a member, and stores the events as the pieces of one backup. It runs in a child process, for as
+ * long as the chain lasts.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { BackupError } from "#agent/rules/backups/backup-status.ts";
+import type { ChainProgress, ChainStart, HistoryPoint } from "#agent/rules/backups/pieces.ts";
+import { getErrorMessage, isExpectedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import {
+  Auth,
+  decodeWatchResponse,
+  Lease,
+  Maintenance,
+  newWatchCreateRequest,
+  newWatchRequest,
+  Watch,
+} from "#wire/proto/gen/rpc.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { readClusterHead } from "../save-snapshot.ts";
+import { encodeRecord, readEvents } from "./piece-format.ts";
+import type { PieceStore } from "./piece-store.ts";
+
+/**
+ * The limit for one watch response, which holds at least one whole revision. We do not let etcd split responses, because
+ * the time that it needs for that grows with the square of the number of events.
+ */
+export const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
+/**
+ * A piece is stored early once it has the first size. If it exceeds the second size while the piece before it is still
+ * being stored, the chain ends.
+ */
+const PIECE_BYTES = { full: 8 * 1024 * 1024, max: 64 * 1024 * 1024 };
+/** Roughly the memory that a response needs beside its own bytes. */
+const RESPONSE_OVERHEAD_BYTES = 300;
+const POLL_MS = 100;
+const CALL_TIMEOUT_MS = 2000;
+const RECONNECT_MS = 500;
+const RETRY = { minMs: 1000, maxMs: 10_000 };
+/** How many leases are looked up at once. */
+const LOOKUPS_MAX = 8;
+
+/** Leaves the responses encoded, because that is how they are stored. */
+const RAW_WATCH = { ...Watch.Watch, decodeResponse: (bytes: Uint8Array) => bytes };
+const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+
+export interface RecorderIo {
+  readonly connect: () => Promise<MemberConnection>;
+  readonly store: Pick<PieceStore, "add">;
+  readonly onProgress: (progress: ChainProgress) => void;
+}
+
+/** The events that have not been stored yet. */
+interface OpenPiece {
+  readonly records: Uint8Array[];
+  /** The record of each lease that the events name, which is empty if the lease's TTL is unknown. */
+  readonly leases: Map<bigint, Promise<readonly Uint8Array[]>>;
+  bytes: number;
+}
+
+const openPiece = (): OpenPiece => ({ records: [], leases: new Map(), bytes: 0 });
+
+export class ChainRecorder {
+  readonly #io: RecorderIo;
+  readonly #start: ChainStart;
+  readonly #lookups: Promise<unknown>[] = [];
+  #member: MemberConnection | undefined;
+  #open = openPiece();
+  /** The last revision that has arrived, and when it did. */
+  #received: Pick<HistoryPoint, "time" | "revision">;
+  /** A state of the cluster that the watch has yet to reach, and the last one that it has reached. */
+  #awaited: HistoryPoint | undefined;
+  #reached: HistoryPoint;
+  #hadUsers: boolean | undefined;
+  #progress: ChainProgress;
+  /** Why the watch has ended. */
+  #end: { readonly error: unknown } | undefined;
+
+  constructor(io: RecorderIo, start: ChainStart) {
+    this.#io = io;
+    this.#start = start;
+    this.#received = start;
+    this.#reached = start;
+    this.#progress = { revision: start.revision, completeAt: start.time, pieces: 0, hasOtherUsers: false };
+  }
+
+  /**
+   * Runs until the chain cannot go on without a gap, and stores everything that has arrived before it rejects.
+   * @throws BackupError
+   */
+  async run(): Promise<never> {
+    this.#keepWatching().catch((error: unknown) => (this.#end = { error }));
+    const { intervalMs } = this.#start;
+    for (let dueMs = performance.now() + intervalMs; ; ) {
+      while (performance.now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
+        await sleep(Math.min(POLL_MS, dueMs - performance.now()));
+      dueMs = performance.now() + intervalMs;
+      await this.#catchUp();
+      const end = this.#end;
+      await this.#storePiece();
+      if (end !== undefined) throw end.error;
+    }
+  }
+
+  async #keepWatching(): Promise<never> {
+    for (; ; await sleep(RECONNECT_MS)) {
+      try {
+        this.#member = await this.#io.connect();
+        await this.#watch(this.#member);
+      } catch (error) {
+        if (error instanceof RpcError && error.code === Code.resourceExhausted)
+          throw createEndError(
+            `the changes after revision ${this.#received.revision} are too large for a piece`,
+          );
+        if (error instanceof BackupError || !(error instanceof RpcError || isExpectedError(error)))
+          throw error;
+        this.#report({ problem: `cannot watch the member: ${getErrorMessage(error)}` });
+      } finally {
+        this.#member?.close();
+        this.#member = undefined;
+      }
+    }
+  }
+
+  async #watch(member: MemberConnection): Promise<void> {
+    // This is also the ordinary call that logs in, which a stream does not do by itself.
+    await this.#readHead(member);
+    const stream = await member.stream(RAW_WATCH, new AbortController().signal);
+    // Start at a revision that we already have. Older releases of etcd accept a watch at the compacted revision, and
+    // then silently leave out its deletions.
+    const createRequest = newWatchCreateRequest({ ...ALL_KEYS, startRevision: this.#received.revision });
+    stream.write(newWatchRequest({ createRequest }));
+    for await (const response of stream) this.#receive(response);
+  }
+
+  /** @throws BackupError if the chain must end before this response. */
+  #receive(response: Uint8Array): void {
+    const before = this.#received.revision;
+    if (this.#open.bytes > PIECE_BYTES.max)
+      throw createEndError("the cluster changes faster than the destination stores the pieces");
+    let revision: number | undefined;
+    for (const { kv } of readEvents(response)) {
+      revision ??= before;
+      if (kv.modRevision <= before) continue;
+      if (kv.modRevision !== revision && kv.modRevision !== revision + 1)
+        throw createEndError(`the member has sent revision ${kv.modRevision} after ${revision}`);
+      revision = kv.modRevision;
+      if (kv.lease !== 0n) this.#lookUpLease(kv.lease);
+    }
+    if (revision === undefined) checkNotCanceled(response, before);
+    if (revision === undefined || revision === before) return;
+    // If the clock is set back, keep the later time, so that a restore never takes a write for older than it is.
+    const time = Math.max(Date.now(), this.#received.time);
+    this.#received = { time, revision };
+    this.#open.records.push(...encodeRecord({ type: "events", time, revision, body: response }));
+    this.#open.bytes += response.length + RESPONSE_OVERHEAD_BYTES;
+  }
+
+  /** Asks for a lease's TTL at once, because a short lease has ended by the time that its piece is stored. */
+  #lookUpLease(id: bigint): void {
+    const { leases } = this.#open;
+    if (leases.has(id)) return;
+    const lookUp = async (): Promise<readonly Uint8Array[]> => {
+      const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
+      const ttl = (await call?.catch(() => undefined))?.grantedTtl ?? 0;
+      if (ttl <= 0) return [];
+      return encodeRecord({ type: "lease", time: 0, revision: 0, body: encodeLease(newLease({ id, ttl })) });
+    };
+    const previous = this.#lookups.length === LOOKUPS_MAX ? this.#lookups.shift() : undefined;
+    const record = Promise.resolve(previous).then(lookUp);
+    this.#lookups.push(record);
+    leases.set(id, record);
+  }
+
+  /**
+   * Reads the cluster's present state, and briefly waits for the watch to get there. Silence alone would not show
+   * whether the cluster is idle or the watch is stuck.
+   */
+  async #catchUp(): Promise<void> {
+    try {
+      this.#awaited ??= this.#member && (await this.#readHead(this.#member));
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      this.#report({ problem: `cannot read the member's revision: ${error.message}` });
+    }
+    const awaited = this.#awaited;
+    if (awaited === undefined) return;
+    for (const untilMs = getDeadline(); this.#received.revision < awaited.revision; await sleep(POLL_MS / 10))
+      if (performance.now() > untilMs || this.#end !== undefined) return;
+    this.#reached = awaited;
+    this.#awaited = undefined;
+  }
+
+  /** Reads the log index before the revision, so that the revision includes every write up to that index. */
+  async #readHead(member: MemberConnection): Promise<HistoryPoint> {
+    const time = Date.now();
+    const { raftAppliedIndex: index } = await member.call(Maintenance.Status, {}, getDeadline());
+    const { revision, term } = await readClusterHead(member);
+    // Enabling users does not raise the auth revision, which the agent watches. etcd 3.4 lacks this call.
+    const auth = await member.call(Auth.AuthStatus, {}, getDeadline()).catch(() => undefined);
+    this.#hadUsers ??= auth?.enabled;
+    if (auth !== undefined && auth.enabled !== this.#hadUsers) this.#report({ hasOtherUsers: true });
+    return { time, revision, lastEntry: { term, index } };
+  }
+
+  /** Stores the open piece, unless it is empty, and retries until that succeeds. */
+  async #storePiece(): Promise<void> {
+    const { records, leases } = this.#open;
+    const { time: completeAt, lastEntry } = this.#reached;
+    const { time, revision } = this.#received;
+    const piece = { time, firstRevision: this.#progress.revision + 1, revision, lastEntry };
+    this.#open = openPiece();
+    const content = records.concat((await Promise.all(leases.values())).flat());
+    for (let failures = 1; records.length > 0; failures++) {
+      try {
+        await this.#io.store.add(this.#start, piece, content);
+        break;
+      } catch (error) {
+        if (!(error instanceof BackupError)) throw error;
+        this.#report({ problem: error.problem });
+        await sleep(computeBackoffMs(failures, RETRY));
+      }
+    }
+    const pieces = this.#progress.pieces + (records.length > 0 ? 1 : 0);
+    const hasAdvanced = completeAt !== this.#progress.completeAt;
+    this.#report({ revision, completeAt, pieces, ...(hasAdvanced && { problem: undefined }) });
+  }
+
+  #report(change: Partial<ChainProgress>): void {
+    this.#progress = { ...this.#progress, ...change };
+    this.#io.onProgress(this.#progress);
+  }
+}
+
+function getDeadline(): number {
+  return performance.now() + CALL_TIMEOUT_MS;
+}
+
+/** @param response Has no events. @throws BackupError */
+function checkNotCanceled(response: Uint8Array, revision: number): void {
+  const { canceled, compactRevision, cancelReason } = decodeWatchResponse(response);
+  if (compactRevision > 0) throw createEndError(`the changes after revision ${revision} have been compacted`);
+  if (canceled) throw createEndError(`the member has canceled the watch: ${cancelReason}`);
+}
+
+function createEndError(reason: string): BackupError {
+  return new BackupError("continue the pieces", reason);
+}

@@ -1,0 +1,155 @@
+/**
+ * Continuous backup stores the writes after a full backup as a chain of pieces. These rules say how far a chain reaches,
+ * when it is too far behind, and when it expires. docs/internals/backups.md explains them. Pure.
+ */
+import { comparePositions } from "../lineage.ts";
+import type { BackupInfo } from "./backup-info.ts";
+
+/** The backup to which a chain belongs. Both values are known before that backup has been stored. */
+export type ChainId = Pick<BackupInfo, "clusterId" | "time">;
+
+/** A state of a cluster. The state has every write up to `revision`, and also every write up to `lastEntry`. */
+export type HistoryPoint = Pick<BackupInfo, "time" | "revision" | "lastEntry">;
+
+/** The facts in a piece's name. It has every revision from `firstRevision` to `revision`, which arrived at `time`. */
+export interface PieceInfo extends HistoryPoint {
+  readonly firstRevision: number;
+}
+
+export interface ListedPiece extends PieceInfo {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/** The state that a backup has once its pieces are applied. */
+export interface Reach extends HistoryPoint {
+  /** The size of those pieces. */
+  readonly bytes: number;
+  /** Set if the next revision exists, but is later than the one that was asked for. */
+  readonly isAtTarget?: boolean | undefined;
+  /** Why the chain cannot be followed any further, although it goes on. */
+  readonly problem?: string | undefined;
+}
+
+/** Returns the state that a restore of this backup produces. */
+export function getReach(backup: HistoryPoint & { readonly reach?: Reach | undefined }): HistoryPoint {
+  return backup.reach ?? backup;
+}
+
+/**
+ * Returns the pieces that continue a backup without a gap, in order, and the state that they lead to. Pieces may overlap
+ * the backup, because their watch starts at a revision that was read before the snapshot.
+ */
+export function followChain<Piece extends ListedPiece>(
+  backup: HistoryPoint,
+  listed: readonly Piece[],
+): { readonly pieces: readonly Piece[]; readonly reach: Reach } {
+  const pieces: Piece[] = [];
+  let reach = startReach(backup);
+  for (const piece of listed.toSorted((a, b) => a.firstRevision - b.firstRevision)) {
+    if (piece.revision <= reach.revision) continue;
+    if (piece.firstRevision > reach.revision + 1) {
+      const problem = `the pieces with the revisions ${reach.revision + 1} to ${piece.firstRevision - 1} are missing`;
+      return { pieces, reach: { ...reach, problem } };
+    }
+    pieces.push(piece);
+    reach = extendReach(reach, piece);
+  }
+  return { pieces, reach };
+}
+
+/** Returns the state of a backup without any of its pieces. */
+export function startReach({ time, revision, lastEntry }: HistoryPoint): Reach {
+  return { time, revision, lastEntry, bytes: 0 };
+}
+
+/** Returns the state after one more piece, or after the first part of one. */
+export function extendReach(reach: Reach, next: HistoryPoint & { readonly bytes: number }): Reach {
+  return {
+    time: Math.max(reach.time, next.time),
+    revision: next.revision,
+    lastEntry: comparePositions(next.lastEntry, reach.lastEntry) > 0 ? next.lastEntry : reach.lastEntry,
+    bytes: reach.bytes + next.bytes,
+  };
+}
+
+export interface ChainStart extends ChainId, HistoryPoint {
+  /** The time between two pieces. */
+  readonly intervalMs: number;
+}
+
+export interface ChainProgress {
+  /** The last revision that has been stored. */
+  readonly revision: number;
+  /** Every write up to this time has been stored. */
+  readonly completeAt: number;
+  readonly pieces: number;
+  /** Whether users have been enabled or disabled since the backup. */
+  readonly hasOtherUsers: boolean;
+  /** The last failure, until the chain advances again. */
+  readonly problem?: string | undefined;
+}
+
+/** The part of a machine's status that describes continuous backup to its destination. */
+export interface PieceStatus {
+  /** `--backup-piece-interval` */
+  readonly intervalMs: number;
+  /**
+   * The destination has every write that is older than this. Undefined for a short time after the member's start, until
+   * the agent has found out.
+   */
+  readonly lagMs?: number | undefined;
+  /** The name of the backup whose pieces this machine stores, as long as it keeps up. */
+  readonly backup?: string | undefined;
+  /** Why this machine's last piece or chain has failed. */
+  readonly problem?: string | undefined;
+}
+
+/**
+ * How much later than its interval a piece may be. After the first time a new backup is due, and after the second an
+ * operator is told, because that backup has not helped.
+ */
+export const LATE_MS = { chain: 60_000, warning: 180_000 };
+
+/** Whether continuous backup is so far behind that an operator should know. */
+export function isLagging(status: PieceStatus | undefined): boolean {
+  return status?.lagMs !== undefined && status.lagMs > status.intervalMs + LATE_MS.warning;
+}
+
+const CHAIN_KEPT_MS = 2 * 86_400_000;
+
+export interface PrunedBackups<Backup> {
+  /** The backup that this machine has just taken. Its time is used as the current time. */
+  readonly saved: Backup;
+  /** The backups that retention has left, the newest first. */
+  readonly kept: readonly Backup[];
+  readonly removed: readonly Backup[];
+}
+
+/**
+ * Returns the chains to remove after a new backup. A chain expires as a whole, because it is useless without its first
+ * piece.
+ * @param heldNames The backups that an unfinished restore needs.
+ */
+export function selectExpiredChains<Chain extends ChainId>(
+  chains: readonly Chain[],
+  { saved, kept, removed }: PrunedBackups<ChainId & { readonly name: string }>,
+  heldNames: readonly string[],
+): Chain[] {
+  // With a long `--backup-interval`, the previous backup is old although its chain has only just ended.
+  const newest = kept.filter(({ clusterId }) => clusterId === saved.clusterId).slice(0, 2);
+  return chains.filter((chain) => {
+    const isOwner = (backup: ChainId): boolean => isSameChain(backup, chain);
+    const isOld = chain.time < saved.time - CHAIN_KEPT_MS;
+    const backup = kept.find(isOwner);
+    // A recent chain without a backup may belong to one that another machine is still uploading.
+    if (backup === undefined) return isOld || removed.some(isOwner);
+    const isNeeded = newest.includes(backup) || heldNames.includes(backup.name);
+    // Another cluster's chains stay as long as their backups, because that cluster may still be running.
+    return isOld && !isNeeded && chain.clusterId === saved.clusterId;
+  });
+}
+
+export function isSameChain(a: ChainId, b: ChainId): boolean {
+  return a.clusterId === b.clusterId && a.time === b.time;
+}

@@ -1,0 +1,182 @@
+/** Chooses the backup for the moment or the revision that an operator asks for, and says how close it gets. Pure. */
+import { RefusedError } from "#lib/errors.ts";
+import { comparePositions } from "../lineage.ts";
+import type { ListedBackup } from "../machine-status.ts";
+import {
+  type AppliedPieces,
+  formatTarget,
+  formatTime,
+  type RestoreTarget,
+} from "../recovery/recovery-request.ts";
+import { compareNewestFirst, findOriginal, MAY_BE_COPY } from "./backup-info.ts";
+import { getReach, type HistoryPoint } from "./pieces.ts";
+
+/** Whether a write with this time and revision is too late for the target. */
+export function isAfterTarget(
+  point: Pick<HistoryPoint, "time" | "revision">,
+  target: RestoreTarget,
+): boolean {
+  if (target.revision !== undefined) return point.revision > target.revision;
+  return target.time !== "latest" && point.time > target.time;
+}
+
+/** Returns the backups from which a restore could start, the closest to the target first. It ignores their pieces. */
+export function listBefore<T extends ListedBackup>(backups: readonly T[], target: RestoreTarget): T[] {
+  // Ignore the milliseconds, because backups are listed with whole seconds. Only those of version 0.4 and those from
+  // before a restore have any.
+  const early = backups.filter(
+    ({ time, revision }) => !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
+  );
+  // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
+  const isByTime = target.time !== "latest";
+  return early.toSorted(
+    (a, b) =>
+      (isByTime ? 0 : b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry)) ||
+      b.time - a.time,
+  );
+}
+
+/**
+ * Returns the backup that a restore would use. That is the closest one, unless the pieces of an earlier one get further.
+ * If several are equally good, it returns the first.
+ */
+export function findBackup<T extends ListedBackup>(
+  backups: readonly T[],
+  target: RestoreTarget,
+): T | undefined {
+  const [closest, ...others] = listBefore(backups, target);
+  if (closest === undefined) return undefined;
+  if (target.time !== "latest" && closest.time >= target.time) return closest;
+  const earlier = others.filter(
+    ({ clusterId, revision }) => clusterId === closest.clusterId && revision <= closest.revision,
+  );
+  const getRevision = (backup: T): number =>
+    Math.min(getReach(backup).revision, target.revision ?? Number.POSITIVE_INFINITY);
+  return [closest, ...earlier].toSorted((a, b) => getRevision(b) - getRevision(a))[0];
+}
+
+/** Returns undefined if a restore of the backup needs no piece. */
+export function getAppliedPieces({ revision, reach }: ListedBackup): AppliedPieces | undefined {
+  return reach === undefined || reach.revision === revision
+    ? undefined
+    : { revision: reach.revision, bytes: reach.bytes };
+}
+
+/** Returns the earliest whole second for which a restore uses all of the backup's reach. */
+export function getReachTime(backup: ListedBackup): number {
+  return getAppliedPieces(backup) === undefined
+    ? backup.time
+    : Math.ceil(getReach(backup).time / 1000) * 1000;
+}
+
+/** Returns the target that selects exactly this state again, even after more has been backed up. */
+export function toExactTarget(backup: ListedBackup): RestoreTarget {
+  const revision = getAppliedPieces(backup)?.revision;
+  return revision === undefined ? { time: backup.time } : { time: "latest", revision };
+}
+
+/** Whether the operator has typed exactly the backup's time, or the revision that it reaches. */
+export function isNamed(backup: ListedBackup, { time, revision }: RestoreTarget): boolean {
+  return time === "latest"
+    ? revision === getReach(backup).revision
+    : formatTime(time) === formatTime(backup.time);
+}
+
+/** Describes the state that a restore of the backup produces, such as `revision 812 (2026-01-31T08:09:00Z)`. */
+export function describeReach(backup: ListedBackup): string {
+  return `revision ${getReach(backup).revision} (${formatTime(getReachTime(backup))})`;
+}
+
+/**
+ * Explains why the backup falls short of the target, in a sentence without its full stop. Returns undefined if nothing
+ * suggests that.
+ * @param revisions The current revisions of the members of the backup's cluster.
+ */
+export function explainShortfall(
+  backup: ListedBackup,
+  listed: readonly ListedBackup[],
+  target: RestoreTarget,
+  revisions: readonly number[] = [],
+): string | undefined {
+  const { revision } = getReach(backup);
+  const { isAtTarget, problem } = backup.reach ?? {};
+  const isWholeBackup = target.time !== "latest" && backup.time >= target.time;
+  if (isAtTarget || isWholeBackup || revision === target.revision) return undefined;
+  const limit = `the backups only reach ${describeReach(backup)}`;
+  if (problem !== undefined) return `${limit}, because ${problem}`;
+  if (target.revision !== undefined) return `${limit}, not revision ${target.revision}`;
+  const [next] = listed
+    .filter((each) => each.clusterId === backup.clusterId && each.time > backup.time)
+    .filter((each) => isAfterTarget(each, target))
+    .toSorted((a, b) => a.time - b.time);
+  const known = next?.revision ?? Math.max(0, ...revisions);
+  if (known <= revision) return undefined;
+  const when = next === undefined ? "has" : `had by ${formatTime(next.time)}`;
+  return `${limit}, while the cluster ${when} reached revision ${known}`;
+}
+
+/**
+ * Returns the newest span of time in which every revision is in some backup's pieces, or undefined if there is none.
+ * Times are in milliseconds since 1970.
+ */
+export function findContinuousRange(
+  listed: readonly ListedBackup[],
+): { from: number; to: number } | undefined {
+  const last = findBackup(listed, { time: "latest" });
+  if (last === undefined) return undefined;
+  let first = last;
+  for (const backup of listed.toSorted(compareNewestFirst)) {
+    const isBefore = backup.clusterId === last.clusterId && backup.time < first.time;
+    if (isBefore && getReach(backup).revision >= first.revision) first = backup;
+  }
+  const to = getReachTime(last);
+  return first.time < to ? { from: first.time, to } : undefined;
+}
+
+/**
+ * Says that all backups are later than the target, and names the earliest target that works.
+ * @param flag The command's flag for a time.
+ */
+export function explainTooEarly(
+  backups: readonly ListedBackup[],
+  target: RestoreTarget,
+  flag: string,
+): { readonly problem: string; readonly advice: string; readonly oldest: RestoreTarget } {
+  const findLowest = (field: "time" | "revision"): number =>
+    backups.reduce((lowest, backup) => Math.min(lowest, backup[field]), Number.POSITIVE_INFINITY);
+  const field = target.revision === undefined ? "time" : "revision";
+  const oldest: RestoreTarget = { time: "latest", [field]: findLowest(field) };
+  const advice = `the oldest one is ${formatTarget(oldest, flag)}`;
+  return { problem: `no backup from that ${field} or earlier`, advice, oldest };
+}
+
+/**
+ * Chooses the backup for a command that asks no machine, and so can only go by the listing.
+ * @param listed Is not empty.
+ * @param flag The command's flag for a time.
+ * @throws RefusedError backup_missing, other_cluster
+ */
+export function chooseListed(
+  listed: readonly ListedBackup[],
+  target: RestoreTarget,
+  location: string,
+  flag: string,
+): ListedBackup {
+  const best = findBackup(listed, target);
+  if (best === undefined) {
+    const { problem, advice } = explainTooEarly(listed, target, flag);
+    throw new RefusedError("backup_missing", `${location} has ${problem}`, { advice });
+  }
+  const last = findOriginal(best, listed);
+  if (last === undefined) return best;
+  const originals = listed.filter(({ clusterId }) => clusterId === last.clusterId);
+  const choices = [findBackup(originals, target) ?? last, best];
+  const named = choices.find((backup) => isNamed(backup, target));
+  if (named !== undefined) return named;
+  const advice = choices.map(
+    (backup) => `${formatTarget(toExactTarget(backup), flag)} for generation ${backup.generation}`,
+  );
+  throw new RefusedError("other_cluster", MAY_BE_COPY, {
+    advice: `choose with ${advice.join(", or ")}; or delete the other cluster's backups, whose names have its generation after "-g"`,
+  });
+}

@@ -1,0 +1,25 @@
+/** Checks the file into which a command is going to decrypt a backup. */
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { RefusedError } from "#lib/errors.ts";
+import { parseTemporaryName } from "#lib/files/write-file.ts";
+
+/**
+ * Also removes the temporary files of an earlier command that was killed while it wrote `file`, because they hold
+ * decrypted data.
+ * @throws RefusedError target_not_empty
+ */
+export function prepareOutput(file: string): void {
+  // Never overwrite a file. It may be the only copy of an older backup, or the database of a running member.
+  if (existsSync(file))
+    throw new RefusedError("target_not_empty", `${file} exists`, {
+      advice: "move it away, or choose another file",
+    });
+  const folder = dirname(file);
+  try {
+    const unfinished = readdirSync(folder).filter((name) => parseTemporaryName(name) === basename(file));
+    for (const name of unfinished) rmSync(join(folder, name));
+  } catch {
+    // If the folder is unusable, the write that follows says so.
+  }
+}

@@ -1,0 +1,60 @@
+/** Reads the flags that say to which moment or revision a command goes back. */
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { UsageError } from "#lib/errors.ts";
+import { duration, integer, withoutVariable } from "#lib/flags/flags.ts";
+import { printNote } from "./command.ts";
+
+/** RFC 3339 §5.6, with optional seconds. The zone is required, because a guess could be hours off. */
+const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
+/** A time that is less far ahead may come from a machine whose clock differs a little from ours. */
+const CLOCK_TOLERANCE_MS = 60_000;
+
+const AGE = duration("", "1s", 0, 3650 * 86_400_000);
+
+export const REVISION_FLAG = withoutVariable({
+  ...integer("go back to exactly this revision, instead of to a time", 0, 1, Number.MAX_SAFE_INTEGER),
+  shown: "",
+});
+
+/**
+ * Reads a command's flag for a time, and its `--revision`. A time in the future is usually a local time with a Z after
+ * it. It only gets a warning, because a wrong clock on this computer must not prevent a restore.
+ * @param revision 0 if it is not set.
+ * @throws UsageError
+ */
+export function parseTarget(flag: string, given: string, revision: number): RestoreTarget {
+  if (revision !== 0) {
+    if (given === "" || given === "latest") return { time: "latest", revision };
+    throw new UsageError(`${flag} ${given} and --revision cannot be used together`, {
+      advice: "give either the time or the revision",
+    });
+  }
+  if (given === "latest") return { time: given };
+  const time = parseAge(given) ?? parseTime(flag, given);
+  if (time > Date.now() + CLOCK_TOLERANCE_MS)
+    printNote(
+      `warning: ${flag} ${given} is in the future, so it may include the mistake; check the time zone (Z means UTC), or copy a time from \`quorate backup list\``,
+    );
+  return { time };
+}
+
+/** Parses a time such as `10m ago`, and rounds it down to a second. Returns undefined for anything else. */
+function parseAge(given: string): number | undefined {
+  const [, age] = /^(\S+) +ago$/.exec(given) ?? [];
+  try {
+    return age === undefined ? undefined : Math.floor((Date.now() - AGE.parse(age)) / 1000) * 1000;
+  } catch {
+    return undefined;
+  }
+}
+
+function parseTime(flag: string, given: string): number {
+  const day = TIME.exec(given)?.[1];
+  const time = Date.parse(given.replace(" ", "T"));
+  // Check the day, because Date would silently turn 30 February into a day in March.
+  if (day !== undefined && time >= 0 && new Date(day).toISOString().startsWith(day)) return time;
+  throw new UsageError(given === "" ? `${flag} is missing` : `invalid ${flag} ${JSON.stringify(given)}`, {
+    advice:
+      "set it to latest, to a time with its zone, such as 2026-01-31T08:00:00Z, or to an age, such as '10m ago'",
+  });
+}
