@@ -16,11 +16,15 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, upkeep all three, and public --minutes and its own flags",
-      ["nodes", "registry", "replacement", "agent", "upkeep", "public"],
+      "What to test; registry takes only --minutes and --seed, replacement, agent and backup only --only, upkeep all three, and public --minutes and its own flags",
+      ["nodes", "registry", "replacement", "agent", "backup", "upkeep", "public"],
       "nodes",
     ),
-    only: text("The one replacement, agent or upkeep run to make, such as 'etcd 3.5' or quorate", "", "NAME"),
+    only: text(
+      "The one replacement, agent, backup or upkeep run to make, such as 'etcd 3.5' or quorate",
+      "",
+      "NAME",
+    ),
     api: choice("What the load asks for", ["v2", "v3"], "v2"),
     story: choice(
       "What happens to them: see test/system/node-faults/v3/mixed-scenario.ts",
@@ -53,6 +57,7 @@ await runScript({ name: "soak", flags: FLAGS }, async (values) => {
     registry: () => soakRegistry(values),
     replacement: () => soakFleets("replacement", values),
     agent: () => soakFleets("agent", values),
+    backup: () => soakFleets("backup", values),
     upkeep: () => soakFleets("upkeep", values),
     public: () => soakPublic(values),
   };

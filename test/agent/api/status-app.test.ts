@@ -25,6 +25,7 @@ const HEALTHY = makeSurvivor(
     alarms: [{ member: "a1", type: "NOSPACE" }],
     takesBackups: true,
     backup: { lastAt: NOW - HOUR_MS / 2, dueAt: NOW + HOUR_MS / 2, intervalMs: HOUR_MS },
+    pieces: { lagMs: 4000, intervalMs: 10_000 },
   },
 );
 
@@ -113,6 +114,8 @@ describe("the agent's metrics", () => {
       backup_age_seconds: 1800,
       backup_interval_seconds: 3600,
       backup_overdue: 0,
+      backup_lag_seconds: 4,
+      backup_piece_interval_seconds: 10,
     });
   });
 

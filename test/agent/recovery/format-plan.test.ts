@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { formatPlan, formatSources, listPlanWarnings } from "#agent/recovery/format-plan.ts";
+import type { Reach } from "#agent/rules/backups/pieces.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import {
@@ -180,4 +181,40 @@ it("warns that damaged data may be newer than the backup that a recovery falls b
   expect(listPlanWarnings(decide(machines), makeSurvey(machines), { gone: [] }, undefined, NOW)).toEqual([
     expect.stringContaining("The damaged data of m1, m2 and m3 may hold newer writes"),
   ]);
+});
+
+describe("a plan with pieces", () => {
+  const reach = { time: NOW - 30_500, revision: 150, lastEntry: { term: 2, index: 150 }, bytes: 1 };
+  const withPieces = (more: Partial<Reach> = {}) =>
+    listBackups(makeBackup(90, { reach: { ...reach, ...more } }));
+  const TIMED = { time: NOW - 30_000, size: 1 };
+
+  it("names the revision and the moment that it reaches, and only calls `latest` dangerous", () => {
+    const machines = [makeMachine(1, withPieces({ isAtTarget: true }))];
+    expect(showPlan(machines, TIMED).slice(0, 3)).toEqual([
+      "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z with its pieces.",
+      "Its keys will be those of revision 150 (2026-01-31T11:59:30Z).",
+      "Every write after that revision, which is 31 seconds old, WILL BE LOST, and so will all v2 keys.",
+    ]);
+    expect(showPlan(machines, { time: "latest", size: 1 })[2]).toContain("INCLUDES ANY MISTAKE");
+    expect(showPlan(machines, { time: "latest", revision: 150, size: 1 }).join()).not.toContain("MISTAKE");
+  });
+
+  it("says how far it can go if a piece is damaged, or if a machine knows a later revision", () => {
+    const limit = "The backups only reach revision 150 (2026-01-31T11:59:30Z)";
+    expect(warn([makeMachine(1, withPieces({ problem: "piece x is damaged" }))], {}, TIMED)).toEqual([
+      `${limit}, because piece x is damaged.`,
+    ]);
+    const serving = serve(makeSurvivor(1, {}, withPieces()));
+    const ahead = { ...serving, member: { role: "leader", revision: 170 } } as const;
+    expect(warn([ahead], {}, TIMED)).toEqual([`${limit}, while the cluster has reached revision 170.`]);
+  });
+
+  it("doubts a time, but not a revision, if a clock is off by two seconds", () => {
+    const machines = [makeMachine(1, { ...withPieces({ isAtTarget: true }), clockAheadMs: -2000 })];
+    expect(warn(machines, {}, TIMED)).toEqual([
+      expect.stringMatching(/2 seconds behind.*INCLUDES LATER WRITES/),
+    ]);
+    expect(warn(machines, {}, { time: "latest", revision: 150, size: 1 })).toEqual([]);
+  });
 });

@@ -19,6 +19,10 @@ it.for([
   ["--join-url JOIN_URL --time 2026-02-30T08:00:00Z", "invalid --time"],
   ["--join-url JOIN_URL --time 2026-13-01T08:00:00Z", "invalid --time"],
   ["--join-url JOIN_URL --time 1969-12-31T08:00:00Z", "invalid --time"],
+  ["--join-url JOIN_URL --time 10m", "such as '10m ago'"],
+  ["--join-url JOIN_URL --revision 0", "expected a whole number from 1"],
+  ["--join-url JOIN_URL --revision 7 --time 2026-01-31T08:00Z", "cannot be used together"],
+  ["--join-url JOIN_URL --revision 7 --backup-from backups", "is a relative path"],
   ["--join-url JOIN_URL --time latest --backup-from backups", "is a relative path"],
   ["--join-url JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
   ["--join-url JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
@@ -34,7 +38,7 @@ it.for([
   expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
 });
 
-it.for(["2026-01-31T08:00:00Z", "2026-01-31 00:30+01:00", "2028-02-29T23:59:59.5-08:00"])(
+it.for(["2026-01-31T08:00:00Z", "2026-01-31 00:30+01:00", "2028-02-29T23:59:59.5-08:00", "1h30m ago"])(
   "`quorate restore` accepts the time %s, and goes on to check the location",
   async (time) => {
     const { stderr } = await runHere([

@@ -4,7 +4,7 @@ import { expect } from "vitest";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { AgentCluster, type Protection } from "./agent-cluster.ts";
-import { awaitBackup } from "./await-backup.ts";
+import { awaitBackup, awaitPiece } from "./await-backup.ts";
 import { awaitHealthy, expectExit } from "./operator.ts";
 import { waitForReport } from "./under-join.ts";
 
@@ -15,7 +15,7 @@ export async function recoverAndRestore(
   protection: Protection,
 ): Promise<void> {
   const cluster = await AgentCluster.open(lab, kinds[0], 2, protection);
-  const env = cluster.backupEnv;
+  const env = { ...cluster.backupEnv, QUORATE_BACKUP_PIECE_INTERVAL: "1s" };
   const [a, b] = await cluster.found({ name: "a", env }, { name: "b", kind: kinds[1] });
   for (const command of ["user add root:secret", "role add root", "user grant-role root root"])
     await cluster.etcdctl(a, ...command.split(" "));
@@ -47,16 +47,19 @@ export async function recoverAndRestore(
     replaces: [clusterId],
   });
   await expectFirstState();
+  const wanted = await cluster.put(a, "later", "only in a piece");
   const second = await cluster.put(a, "key", "a mistake");
   expect(second).toBeGreaterThan(first);
+  await awaitPiece(cluster.backups, second);
 
   expectExit(
-    await cluster.operate("restore", "--time=latest", "--yes"),
+    await cluster.operate("restore", `--revision=${wanted}`, "--yes"),
     0,
     /from the backup of .*WILL BE LOST.*has 2 of 2 members/s,
   );
   await awaitHealthy(cluster);
   await expectFirstState();
+  expect(await cluster.get(b, "later")).toBe("only in a piece");
   expect(await cluster.put(b, "key", "after")).toBeGreaterThan(second);
   const revisions = readdirSync(cluster.backups).flatMap((name) => /Z-g2-r(\d+)/.exec(name)?.[1] ?? []);
   expect(

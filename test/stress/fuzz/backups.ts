@@ -1,8 +1,17 @@
 /** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
 import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
-import { hasCode } from "#lib/errors.ts";
+import {
+  formatPieceName,
+  parseChain,
+  parsePieceName,
+  readEvents,
+  readRecords,
+} from "#agent/backup/pieces/piece-format.ts";
+import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
+import { catchRejection, hasCode } from "#lib/errors.ts";
 import { collectBytes } from "#test/agent/backup/memory-destination.ts";
+import { deleteEvent, KEYS, putEvent, toRecord } from "#test/agent/backup/pieces/stored-chain.ts";
 import { Random } from "#test/sim/random.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -31,6 +40,8 @@ export async function fuzzBackups(seed: number): Promise<number> {
       ok(PLAIN_FORMAT.parse(plainName) === undefined || /^discovery-\d{8}T\d{6}Z\.db$/.test(plainName));
     }
 
+    fuzzPieces(random, info);
+
     const plain = Buffer.alloc(Math.max(0, random.below(3) * SEGMENT + random.between(-90, 90)), name);
     const sealed = await collectBytes(FORMAT.seal(name, [plain]));
     for (let step = 0; step < CONTENTS; step += 1) {
@@ -49,7 +60,27 @@ export async function fuzzBackups(seed: number): Promise<number> {
       strictEqual(isAccepted, changed.equals(sealed));
     }
   }
-  return BACKUPS * (NAMES + CONTENTS);
+  return BACKUPS * (2 * NAMES + CONTENTS);
+}
+
+function fuzzPieces(random: Random, backup: BackupInfo): void {
+  const { time, revision, lastEntry } = backup;
+  const piece = { time, firstRevision: random.below(2 ** 30), revision, lastEntry };
+  const name = formatPieceName(KEYS, backup, piece);
+  const content = Buffer.concat([
+    ...toRecord(3, putEvent("a", 2), deleteEvent("a", 3)),
+    ...toRecord(4, putEvent("b", 4)),
+  ]);
+  deepStrictEqual(parsePieceName(KEYS, backup, name), piece);
+  for (let step = 0; step < NAMES; step += 1) {
+    const changed = damage(random, Buffer.from(name)).toString();
+    strictEqual(parsePieceName(KEYS, backup, changed) !== undefined, changed === name, changed);
+    ok(Number.isFinite(parseChain(KEYS, changed)?.time ?? 0));
+    // Only a holder of the secret could store such content. It may be rejected, but must cause no other error.
+    catchRejection(() =>
+      Array.from(readRecords(damage(random, content)), ({ body }) => [...readEvents(body)]),
+    );
+  }
 }
 
 /** Cuts, repeats, inserts or replaces bytes, mostly near the borders of segments. */

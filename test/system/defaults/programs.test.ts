@@ -2,7 +2,7 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitBackup, toTimeFlag } from "#test/interop/agent/await-backup.ts";
 import { DefaultCluster, SERVING, toTlsFlags } from "#test/interop/agent/default-cluster.ts";
 import { awaitHealthy } from "#test/interop/agent/operator.ts";
 import { waitForReport } from "#test/interop/agent/under-join.ts";
@@ -38,9 +38,9 @@ describe.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate no
       };
       const d = cluster.start("d", options);
       await waitForReport(cluster.joinUrl, "a", "b", "d");
-      await awaitBackup(backups, 1);
+      const backup = await awaitBackup(backups, 1);
       await cluster.etcdctl(d, "put", "key", "new");
-      expect(await cluster.operate("restore", "--time=latest", "--yes")).toMatchObject({ code: 0 });
+      expect(await cluster.operate("restore", toTimeFlag(backup), "--yes")).toMatchObject({ code: 0 });
       expect(await cluster.etcdctl(a, "get", "key")).toBe("key\nold");
 
       await Promise.all([a, b].map(({ program }) => program.stop("SIGKILL")));

@@ -456,6 +456,27 @@ tests:
             exp_annotations:
               summary: "the backups of a are overdue: follow the advice of quorate status"
 
+  - name: one agent's pieces stop, while another has a long interval
+    interval: 1m
+    input_series:
+      - series: quorate_agent_backup_lag_seconds{job="agents", instance="a"}
+        values: 5+60x20
+      - series: quorate_agent_backup_piece_interval_seconds{job="agents", instance="a"}
+        values: 10x20
+      - series: quorate_agent_backup_lag_seconds{job="agents", instance="b"}
+        values: 590x20
+      - series: quorate_agent_backup_piece_interval_seconds{job="agents", instance="b"}
+        values: 600x20
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: ClusterBackupLagging
+      - eval_time: 10m
+        alertname: ClusterBackupLagging
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a }
+            exp_annotations:
+              summary: "the latest writes are missing from the backups of a: follow the advice of quorate status"
+
   - name: only agents take backups
     interval: 5m
     input_series:

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { isRunning, listDescendants, signalProcess } from "#agent/member/process/orphan.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
-import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitBackup, toTimeFlag } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
@@ -166,12 +166,12 @@ test.for([
     let [member] = await cluster.found({ name: "a", dataDir: join(disk.dir, "a") });
     await cluster.put(member, "key", "backed up");
     member = await restart(member, "everything");
-    await awaitBackup(backups, 1);
+    const backup = await awaitBackup(backups, 1);
     await cluster.put(member, "key", "overwritten");
     member = await restart(member, "contents");
     expect(await cluster.get(member, "key")).toBe("overwritten");
 
-    expectExit(await cluster.operate("restore", "--time=latest", "--skip-backup", "--yes"), 0, /Done/);
+    expectExit(await cluster.operate("restore", toTimeFlag(backup), "--skip-backup", "--yes"), 0, /Done/);
     member = await restart(member, "everything");
     expect(await cluster.get(member, "key")).toBe("backed up");
     expect(readdirSync(member.dataDir).filter((name) => name.startsWith("aside-"))).toHaveLength(1);

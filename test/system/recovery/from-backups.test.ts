@@ -3,10 +3,11 @@ import { readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
-import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitBackup, awaitPiece } from "#test/interop/agent/await-backup.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { waitForReport } from "#test/interop/agent/under-join.ts";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import type { Member } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 test("three members with damaged databases recover from their backup while the service is down", async (context) => {
@@ -73,19 +74,19 @@ test("a restore fills a new cluster from another cluster's backups, and changes 
     source.found({ name: "a" }),
     copy.found({ name: "b", env: copy.backupEnv }),
   ]);
-  await source.put(founder, "key", "copied");
   const a = await source.beginBackups(founder);
+  const copied = await source.put(a, "key", "copied");
   const revision = await source.put(a, "key", "later");
+  await awaitPiece(source.backups, revision);
   const readSource = async (): Promise<object> => ({
     clusterId: (await awaitHealthy(source)).clusterId,
-    backups: readdirSync(source.backups).map((name) => [
-      name,
-      readFileSync(join(source.backups, name), "base64"),
-    ]),
+    backups: readdirSync(source.backups, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => [name, readFileSync(join(parentPath, name), "base64")]),
   });
   const before = await readSource();
 
-  const flags = ["--time=latest", "--yes", `--from-cluster=${source.joinUrl}`];
+  const flags = [`--revision=${copied}`, "--yes", `--from-cluster=${source.joinUrl}`];
   expectExit(await source.operate("restore", ...flags), 2, /name the same cluster/);
   expectExit(await copy.operate("restore", ...flags), 1, /--backup-from/);
   expectExit(
@@ -98,4 +99,38 @@ test("a restore fills a new cluster from another cluster's backups, and changes 
   await awaitHealthy(copy);
   expect(await readSource()).toEqual(before);
   expect(await source.put(a, "key", "last")).toBe(revision + 1);
+});
+
+test("another member begins a new chain when the recording one dies, and a plan says how far a damaged one goes", async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const cluster = await AgentCluster.open(lab, etcd, 3);
+  const env = { ...cluster.backupEnv, QUORATE_BACKUP_PIECE_INTERVAL: "1s" };
+  const members = await cluster.found({ name: "a", env }, { name: "b", env }, { name: "c", env });
+  const awaitRecorder = (among: readonly Member[]): Promise<Member> =>
+    Promise.any(among.map((each) => each.program.waitForOutput(/saved a backup/).then(() => each)));
+  const first = await awaitRecorder(members);
+  await first.program.stop("SIGKILL");
+  const survivors = members.filter((each) => each !== first);
+  const second = await awaitRecorder(survivors);
+
+  const kept = await cluster.put(second, "key", "kept");
+  await awaitPiece(cluster.backups, kept);
+  const lost = await cluster.put(second, "key", "lost");
+  await awaitPiece(cluster.backups, lost);
+  expect((await cluster.operate("status")).output).toMatch(
+    /Continuous backup: complete up to \d+ seconds? ago/,
+  );
+  const files = readdirSync(cluster.backups, { recursive: true, encoding: "utf8" });
+  expect(files.filter((name) => name.endsWith(".backup"))).toHaveLength(2);
+  truncateSync(join(cluster.backups, files.find((name) => name.includes(`-r${lost}-r${lost}-`)) ?? ""), 70);
+
+  const limit = new RegExp(`backups only reach revision ${kept} .*because piece \\S+ is damaged`);
+  const drill = ["--exec=true", `--backup-from=${cluster.backups}`];
+  expectExit(await cluster.operate("up", "--restore=latest", ...drill), 1, limit);
+  expectExit(await cluster.operate("up", `--revision=${kept}`, ...drill), 0, /opening the backup/);
+  await Promise.all(survivors.map(({ program }) => program.stop("SIGKILL")));
+  const blank = await cluster.start({ name: "d", env });
+  await blank.program.waitForOutput(/waiting to join the cluster/);
+  expectExit(await cluster.operate("recover", "--yes", "--size=1", "--gone=a,b,c"), 0, limit);
+  expect(await cluster.get(blank, "key")).toBe("kept");
 });

@@ -53,9 +53,26 @@ test("kube-apiserver and the controllers that watch it keep working across a rec
   for (const host of lost) host.start();
   await fleet.settle(hosts);
   await scale(3);
+  const moment = new Date().toISOString();
+  await scale(5);
 
-  expectExit(await fleet.operate("restore", "--yes", "--time=latest"), 0, /has 3 of 3 members/);
-  await awaitPods(1);
+  await eventually(
+    "the pieces have passed that moment",
+    async () => {
+      const { output } = await fleet.run("backup", "list", `--join-url=${fleet.url}`);
+      return (
+        Date.parse(/any moment from \S+ to (\S+)/.exec(output)?.[1] ?? "") > Date.parse(moment) + 1000 ||
+        undefined
+      );
+    },
+    SLOW_POLL_MS,
+  );
+  expectExit(
+    await fleet.operate("restore", "--yes", `--time=${moment}`),
+    0,
+    /with its pieces.*has 3 of 3 members/s,
+  );
+  await awaitPods(3);
   await scale(2);
   await awaitHealthy(fleet);
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openDisk, RUNNING, storeMember } from "#test/agent/backup/jobs/stored-machine.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
-import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitBackup, toTimeFlag } from "#test/interop/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { etcd34, etcd35, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
@@ -30,12 +30,13 @@ test("a restore leaves a member running whose --wal-dir is a mount point, and wo
   };
 
   await moveLog(inner, dir);
+  const backup = await awaitBackup(cluster.backups, 1);
   expectExit(await cluster.operate(...RESTORE), 1, /is a mount point.*into a new folder \S+\/log\/wal,/s);
   expect(a.program.output).not.toContain("frozen");
   await cluster.put(a, "key", "undone");
 
   await moveLog(dir, inner);
-  expectExit(await cluster.operate(...RESTORE), 0, /has 1 of 1 members/);
+  expectExit(await cluster.operate("restore", toTimeFlag(backup), "--yes"), 0, /has 1 of 1 members/);
   expect(await cluster.get(a, "key")).toBe("kept");
 });
 

@@ -56,7 +56,7 @@ test.for([
     const { revision } = (JSON.parse(put) as { header: { revision: number } }).header;
     const backup = (...args: string[]): Promise<string> =>
       lab.ok(QUORATE, ["backup", ...args, "--backup-from", to, "--join-url", joinUrl], { env: s3.env });
-    const newest = /^TIME +SIZE +GENERATION +REVISION\n20\S+Z +\S+ \w+ +1 +(\d+)$/m;
+    const newest = /^TIME +SIZE +GENERATION +REVISION .*\n20\S+Z +\S+ \w+ +1 +(\d+) /m;
     await eventually(
       "a backup has the write",
       async () => Number(newest.exec(await backup("list"))?.[1]) >= revision || undefined,

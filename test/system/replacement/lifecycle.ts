@@ -158,10 +158,11 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
   );
   await recover("lose everything", async () => {
     await Promise.all(hosts.map((host) => host.destroy()));
+    const pieces = (await s3.send("GET", "/backups")).matchAll(/Z-r\d+-r(\d+)-[^<]*\.piece</g);
     return {
       machines: [await boot(), await boot(), await boot()],
       gone: hosts,
-      keptRevision: Number(backedUp),
+      keptRevision: Math.max(Number(backedUp), ...Array.from(pieces, ([, revision]) => Number(revision))),
     };
   });
 

@@ -1,6 +1,6 @@
 /**
  * Runs one cluster of each kind. `npm run soak -- --of replacement` takes it through its whole lifecycle, `--of agent`
- * takes measurements, and `--of upkeep` leaves it without an operator.
+ * and `--of backup` take measurements, and `--of upkeep` leaves it without an operator.
  */
 
 import { join } from "node:path";
@@ -19,6 +19,7 @@ import { LOGS, runInLab } from "#test/support/lab/rig/run.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { describeLifecycle, type LifecycleOptions, runLifecycle } from "./lifecycle.ts";
 import { measureAgent } from "./measure-agent.ts";
+import { measurePieces } from "./measure-pieces.ts";
 import { UpkeepSoak } from "./upkeep/upkeep-soak.ts";
 
 const WRITE_PAUSE_MS = 100;
@@ -36,7 +37,7 @@ const MATRIX: readonly (readonly [name: string, needs: readonly Found<EtcdBinari
   ["etcd 3.7 with TLS and auth", [etcd37], true],
 ];
 
-const UPKEEP_RUNS = ["etcd 3.5", "etcd 3.7", "quorate"];
+const MAIN_RUNS = ["etcd 3.5", "etcd 3.7", "quorate"];
 
 interface SoakOptions {
   /** The name of one run, or empty for all. */
@@ -48,15 +49,19 @@ interface SoakOptions {
 
 /** Returns whether all runs have passed, and false if nothing could run. */
 export async function soakFleets(
-  subject: "replacement" | "agent" | "upkeep",
+  subject: "replacement" | "agent" | "backup" | "upkeep",
   options: SoakOptions,
 ): Promise<boolean> {
   const { only, minutes, seed } = options;
   const passed: boolean[] = [];
   const runs = MATRIX.filter(([name, needs]) =>
-    subject === "upkeep" ? UPKEEP_RUNS.includes(name) : subject === "replacement" || needs !== MIXED,
+    subject === "upkeep" || subject === "backup"
+      ? MAIN_RUNS.includes(name)
+      : subject === "replacement" || needs !== MIXED,
   );
-  const tools = { replacement: [seaweedfs], agent: [], upkeep: [seaweedfs, etcd34] }[subject];
+  const tools = { replacement: [seaweedfs], agent: [], backup: [seaweedfs], upkeep: [seaweedfs, etcd34] }[
+    subject
+  ];
   const more = subject === "upkeep" ? ` --minutes ${minutes} --seed ${seed}` : "";
   for (const [name, needs, isSecure = false] of runs.filter(([each]) => only === "" || each === only)) {
     const missing = [fleetsNeed, ...tools, ...needs].find((need) => need.type === "missing");
@@ -68,6 +73,7 @@ export async function soakFleets(
     const work = async (lab: Lab): Promise<void> => {
       if (subject === "replacement") await checkLifecycle(lab, { kinds, isSecure });
       else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options);
+      else if (subject === "backup") for (const kind of kinds) await measurePieces(lab, kind);
       else for (const kind of kinds) await measureAgent(lab, kind, isSecure);
     };
     console.log(`\n${name}`);

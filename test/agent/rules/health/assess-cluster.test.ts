@@ -161,6 +161,21 @@ describe("the table of a cluster's status", () => {
     expect([verdict.state, ...listCodes(verdict)]).toEqual(["degraded", "member_stuck m1"]);
   });
 
+  it("shows the smallest lag of continuous backup, and warns of a large one with its reason", () => {
+    const lagging = (lagMs: number) => ({
+      takesBackups: true,
+      pieces: { intervalMs: 10_000, lagMs, problem: "denied" },
+    });
+    const verdict = evaluate([answer(1, lagging(190_000)), answer(2, lagging(190_001)), answer(3)]);
+    expect(verdict).toMatchObject({
+      state: "healthy",
+      backupLagMs: 190_000,
+      findings: [
+        { code: "backup_lagging", problem: "m2 has no backup of the last 3 minutes of writes: denied" },
+      ],
+    });
+  });
+
   it("shows a spare's countdown, and the newest backup that anybody knows of", () => {
     const activity = { type: "waiting", reason: "member m3 (a3) is silent", leftMs: 9000 } as const;
     const backup = { lastAt: 700, dueAt: NOW, intervalMs: NOW };

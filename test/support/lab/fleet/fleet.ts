@@ -235,7 +235,12 @@ export class Fleet {
         names,
       );
       for (const host of hosts) {
-        const lasting = host.listProcesses().filter((pid) => !(this.#options.allowsJobs && isJob(pid)));
+        // One job runs for as long as a chain of pieces lasts.
+        const processes = host.listProcesses();
+        const recorder = processes.find((pid) => isJob(pid, "recordChain"));
+        const lasting = processes.filter(
+          (pid) => pid !== recorder && !(this.#options.allowsJobs && isJob(pid)),
+        );
         const roles = lasting.map((pid) => (pid === host.program.pid ? "agent" : "child"));
         expectSame(`the processes of ${host.name}`, roles, ["agent", "child"]);
       }
@@ -316,8 +321,9 @@ async function issue(lab: Lab, domain: string): Promise<Tls> {
   };
 }
 
-function isJob(pid: number): boolean {
-  return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("job-process");
+function isJob(pid: number, name = ""): boolean {
+  const command = readFileSync(`/proc/${pid}/cmdline`, "utf8");
+  return command.includes("job-process") && command.includes(name);
 }
 
 /** quorate's own last lines on a machine, which etcd's log would otherwise bury. */

@@ -40,7 +40,7 @@ export function readCpuMs({ pid }: Program): number {
 }
 
 /** Returns a program's present (VmRSS) or peak (VmHWM) resident memory, or NaN if it has ended. */
-export function readMemoryBytes({ pid }: Program, field: "VmRSS" | "VmHWM"): number {
+export function readMemoryBytes({ pid }: Pick<Program, "pid">, field: "VmRSS" | "VmHWM"): number {
   try {
     const status = readFileSync(`/proc/${pid}/status`, "utf8");
     return Number(new RegExp(`^${field}:\\s*(\\d+)`, "m").exec(status)?.[1]) * 1024;

@@ -1,0 +1,215 @@
+import { describe, expect, test } from "vitest";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { explainShortfall, findBackup } from "#agent/rules/backups/restore-target.ts";
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { must } from "#lib/assert.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { MemoryDestination } from "../memory-destination.ts";
+import { getArrival, KEYS, putEvent, START, StoredChains, toRecord } from "./stored-chain.ts";
+
+const LATEST = { time: "latest" } as const;
+const DAY_MS = 86_400_000;
+
+/** A backup at revision 10, whose pieces overlap it and reach revision 40. */
+async function storeChain(keys = KEYS) {
+  const destination = new MemoryDestination();
+  const stored = new StoredChains(destination, keys);
+  const backup = await stored.addBackup(10);
+  await stored.addPiece(backup, 9, 20);
+  await stored.addPiece(backup, 21, 30);
+  await stored.addPiece(backup, 31, 40);
+  const findPiece = (part: string): string =>
+    must(
+      [...destination.files.keys()].find((name) => name.includes(part)),
+      () => `no file has ${part}`,
+    );
+  return { destination, files: destination.files, stored, backup, findPiece };
+}
+
+async function plan({ backups, pieces }: StoredChains, target: RestoreTarget) {
+  const listed = await pieces.addReach(await backups.list(), { target, readsPieces: true });
+  const backup = must(findBackup(listed, target), () => "no backup is early enough");
+  const revision = backup.reach?.revision ?? backup.revision;
+  return { from: backup.revision, revision, shortfall: explainShortfall(backup, listed, target) };
+}
+
+test.for([
+  [LATEST, 40],
+  [{ time: getArrival(10) }, 10],
+  [{ time: getArrival(25) - 1 }, 24],
+  [{ time: getArrival(25) }, 25],
+  [{ time: getArrival(30) + 999 }, 30],
+  [{ time: getArrival(99) }, 40],
+  [{ ...LATEST, revision: 10 }, 10],
+  [{ ...LATEST, revision: 11 }, 11],
+  [{ ...LATEST, revision: 30 }, 30],
+] as const)("a restore to %j reaches revision %i", async ([target, revision]) => {
+  const { stored } = await storeChain();
+  expect(await plan(stored, target)).toEqual({ from: 10, revision, shortfall: undefined });
+});
+
+test("revisions that have arrived together are split by their number, but never by time", async () => {
+  const { stored, backup } = await storeChain();
+  await stored.addPiece(
+    backup,
+    41,
+    43,
+    toRecord(43, putEvent("a", 41), putEvent("b", 42), putEvent("c", 43)),
+  );
+  expect(await plan(stored, { ...LATEST, revision: 42 })).toMatchObject({ revision: 42 });
+  expect(await plan(stored, { time: getArrival(42) })).toMatchObject({ revision: 40 });
+});
+
+describe("a chain ends before a piece that is", () => {
+  type Chain = Awaited<ReturnType<typeof storeChain>>;
+  const move = ({ files }: Chain, from: string, to: string): void => {
+    files.set(
+      to,
+      must(files.get(from), () => `${from} is missing`),
+    );
+    files.delete(from);
+  };
+  const FAULTS: readonly (readonly [string, (chain: Chain, name: string) => unknown, RegExp])[] = [
+    ["missing", ({ files }, name) => files.delete(name), /revisions 21 to 30 are missing/],
+    ["changed", ({ files }, name) => files.get(name)?.fill(0, 60, 70), /-r21-r30-.* is damaged/],
+    [
+      "cut off",
+      ({ files }, name) => files.set(name, files.get(name)?.subarray(0, -1) ?? Buffer.of()),
+      /is damaged/,
+    ],
+    ["renamed", (chain, name) => move(chain, name, name.replace("-r30-", "-r29-")), /21 to 30 are missing/],
+    [
+      "swapped with the next one",
+      (chain, name) => {
+        const next = chain.findPiece("-r31-");
+        move(chain, name, "kept");
+        move(chain, next, name);
+        move(chain, "kept", next);
+      },
+      /-r21-r30-.* is damaged/,
+    ],
+    [
+      "taken from another backup's chain",
+      async (chain, name) => {
+        chain.files.delete(name);
+        await chain.stored.addPiece({ ...chain.backup, time: START }, 21, 30);
+        const foreign = chain.findPiece("-r21-");
+        move(chain, foreign, name.replace(/[^/]+$/, foreign.replace(/.*\//, "")));
+      },
+      /21 to 30 are missing/,
+    ],
+  ];
+
+  test.for(FAULTS)("%s", async ([, cause, problem]) => {
+    const chain = await storeChain();
+    await cause(chain, chain.findPiece("-r21-"));
+    const { revision, shortfall } = await plan(chain.stored, LATEST);
+    expect(revision).toBe(20);
+    expect(shortfall).toMatch(/^the backups only reach revision 20 \(2026-01-31T08:00:20Z\), because /);
+    expect(shortfall).toMatch(problem);
+    // What comes before the fault is still good.
+    expect(await plan(chain.stored, { time: getArrival(15) })).toMatchObject({
+      revision: 15,
+      shortfall: undefined,
+    });
+    expect(await plan(chain.stored, { ...LATEST, revision: 20 })).toMatchObject({ shortfall: undefined });
+    await expect(chain.stored.pieces.read(chain.backup, 40, () => undefined)).rejects.toThrow(
+      "end at revision 20 instead of 40",
+    );
+  });
+
+  test("the last one, and has a wrong name", async () => {
+    const chain = await storeChain();
+    const name = chain.findPiece("-r31-");
+    move(chain, name, name.replace("-r40-", "-r41-"));
+    expect(await plan(chain.stored, LATEST)).toMatchObject({
+      revision: 30,
+      shortfall: expect.stringContaining("was renamed, or belongs to another backup"),
+    });
+  });
+});
+
+test("an earlier backup's pieces are used while they get further than those of the closest backup", async () => {
+  const { stored, files, findPiece } = await storeChain();
+  const next = await stored.addBackup(25);
+  expect(await plan(stored, LATEST)).toMatchObject({ from: 10, revision: 40 });
+  expect(await plan(stored, { time: getArrival(33) })).toMatchObject({ from: 10, revision: 33 });
+  expect(await plan(stored, { time: next.time })).toMatchObject({ from: 25, revision: 25 });
+  await stored.addPiece(next, 26, 35);
+  expect(await plan(stored, { time: getArrival(33) })).toMatchObject({ from: 25, revision: 33 });
+  files.get(findPiece("-r31-r40-"))?.fill(0, 60, 70);
+  expect(await plan(stored, LATEST)).toMatchObject({ from: 25, revision: 35, shortfall: undefined });
+});
+
+test("no listed backup reaches beyond the target, in case the plan cannot use the best one", async () => {
+  const { stored } = await storeChain();
+  await stored.addPiece(await stored.addBackup(25), 26, 40);
+  const query = { target: { time: getArrival(25) }, readsPieces: true };
+  const listed = await stored.pieces.addReach(await stored.backups.list(), query);
+  expect(listed.map(({ reach }) => reach?.revision)).toEqual([25, 20]);
+});
+
+test("a moment between the end of a chain and the next backup is out of reach, unless the cluster was idle", async () => {
+  const [busy, idle] = await Promise.all([storeChain(), storeChain()]);
+  await busy.stored.addBackup(60);
+  await idle.stored.addBackup(40, { time: getArrival(60) });
+  const target = { time: getArrival(50) };
+  expect((await plan(busy.stored, target)).shortfall).toMatch(
+    /revision 40 .*by 2026-01-31T08:01:00Z.* revision 60$/,
+  );
+  expect((await plan(busy.stored, { ...LATEST, revision: 50 })).shortfall).toMatch(
+    /revision 40 .*not revision 50$/,
+  );
+  expect((await plan(idle.stored, target)).shortfall).toBeUndefined();
+});
+
+test("the pieces of the previous secret are read, and are deleted on request", async () => {
+  const { destination, files } = await storeChain();
+  const stored = new StoredChains(destination, { ...deriveBackupKeys(new TokenKey()), previous: KEYS });
+  await stored.addPiece(await stored.addBackup(50), 51, 60);
+  expect(await plan(stored, { time: getArrival(25) })).toMatchObject({ from: 10, revision: 25 });
+  await stored.pieces.deletePrevious();
+  expect([...files.keys()].filter((name) => name.endsWith(".piece"))).toEqual([
+    expect.stringContaining("-r51-r60-"),
+  ]);
+});
+
+test("a chain expires with its backup or after two days, unless it may still be needed", async () => {
+  const destination = new MemoryDestination();
+  const stored = new StoredChains(destination);
+  let revision = 0;
+  const add = async (daysAgo: number, clusterId = "c1") => {
+    revision += 10;
+    const backup = await stored.addBackup(revision, { time: START - daysAgo * DAY_MS, clusterId });
+    await stored.addPiece(backup, revision + 1, revision + 2);
+    return backup;
+  };
+  const chains = {
+    "old, without a backup": await add(9),
+    "old, of another cluster": await add(8, "c2"),
+    "old, but held": await add(7),
+    old: await add(6),
+    "old, but just ended": await add(5),
+    "removed with its backup": await add(1),
+    saved: await add(0),
+    "of a backup that is being uploaded": await add(-0.001),
+  };
+  const { saved, old } = chains;
+  const kept = [
+    saved,
+    chains["old, but just ended"],
+    old,
+    chains["old, but held"],
+    chains["old, of another cluster"],
+  ];
+  destination.files.set(`pieces-${KEYS.token.slice(0, 12)}/notes/keep.txt`, Buffer.of());
+  await stored.pieces.prune({ saved, kept, removed: [chains["removed with its backup"]] }, [
+    chains["old, but held"].name,
+  ]);
+  const names = [...destination.files.keys()];
+  const gone = Object.entries(chains).filter(
+    ([, each]) => !names.some((name) => name.includes(`-r${each.revision + 1}-`)),
+  );
+  expect(gone.map(([what]) => what)).toEqual(["old, without a backup", "old", "removed with its backup"]);
+  expect(names).toContainEqual(expect.stringContaining("keep.txt"));
+});

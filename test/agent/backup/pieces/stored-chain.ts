@@ -1,0 +1,81 @@
+/** Backups and pieces that a test writes by hand. */
+import { createEncryptedFormat, deriveBackupKeys } from "#agent/backup/backup-format.ts";
+import { BackupStore } from "#agent/backup/backup-store.ts";
+import type { Destination } from "#agent/backup/destination.ts";
+import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
+import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
+import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
+import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { withHash } from "#etcd/storage/snapshot-file.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { type Event, EventType, type KeyValue, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { encodeWatchResponse, newWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+export const KEYS = deriveBackupKeys(new TokenKey("2".repeat(64)));
+export const START = Date.parse("2026-01-31T08:00:00Z");
+
+/** Revision N arrives N seconds after START. */
+export const getArrival = (revision: number): number => START + 1000 * revision;
+
+export function putEvent(key: string, modRevision: number, more: Partial<KeyValue> = {}): Event {
+  const value = encodeLatin1(`${modRevision}`);
+  const fields = { key: encodeLatin1(key), value, modRevision, createRevision: modRevision, version: 1 };
+  return newEvent({ kv: newKeyValue({ ...fields, ...more }) });
+}
+
+export function deleteEvent(key: string, modRevision: number): Event {
+  return newEvent({ type: EventType.delete, kv: newKeyValue({ key: encodeLatin1(key), modRevision }) });
+}
+
+export function encodeEvents(...events: readonly Event[]): Uint8Array {
+  return encodeWatchResponse(newWatchResponse({ events }));
+}
+
+/** Returns the record of one response, whose last revision is `revision`. */
+export function toRecord(revision: number, ...events: readonly Event[]): readonly Uint8Array[] {
+  return encodeRecord({
+    type: "events",
+    time: getArrival(revision),
+    revision,
+    body: encodeEvents(...events),
+  });
+}
+
+export class StoredChains {
+  readonly backups: BackupStore;
+  readonly pieces: PieceStore;
+
+  constructor(destination: Destination, keys = KEYS) {
+    this.backups = new BackupStore(destination, createEncryptedFormat(keys));
+    this.pieces = new PieceStore(destination, keys);
+  }
+
+  addBackup(
+    revision: number,
+    more: Partial<BackupInfo> = {},
+    database: Uint8Array = Buffer.of(0),
+  ): Promise<ListedBackup> {
+    const lastEntry = { term: 2, index: revision };
+    const info = { clusterId: "c1", generation: 1, time: getArrival(revision), revision, lastEntry };
+    return this.backups.add({ ...info, ...more }, withHash([database]));
+  }
+
+  /** By default, each revision of the piece puts a key of its own. */
+  addPiece(
+    backup: ListedBackup,
+    firstRevision: number,
+    revision: number,
+    records?: readonly Uint8Array[],
+  ): Promise<void> {
+    const revisions = Array.from({ length: revision - firstRevision + 1 }, (_, at) => firstRevision + at);
+    const content = records ?? revisions.flatMap((each) => toRecord(each, putEvent(`key${each}`, each)));
+    const piece = {
+      time: getArrival(revision),
+      firstRevision,
+      revision,
+      lastEntry: { term: 2, index: revision },
+    };
+    return this.pieces.add(backup, piece, content);
+  }
+}
