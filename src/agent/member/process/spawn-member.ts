@@ -1,9 +1,10 @@
 /** Starts etcd or `quorate node` as a child that does not outlive this process. */
-import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { findProgram, requireProgram } from "#lib/files/find-program.ts";
+import { findSetpriv } from "#lib/files/find-setpriv.ts";
 import { IS_BUILT, PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
 import { NO_DEBUGGER_FLAG } from "#lib/start-thread.ts";
 import type { MemberLaunch } from "../settings/etcd-command.ts";
@@ -44,17 +45,4 @@ export function resolveProgram(name: string): readonly string[] {
         "install etcd (`apt install etcd-server` on Debian), or run quorate's own server with `quorate join -- quorate node`",
     });
   return [requireProgram(name, "give its full path after --")];
-}
-
-/**
- * Returns the command prefix that makes Linux kill a program when its parent dies. It is empty if that is not possible
- * here.
- */
-function findSetpriv(): readonly string[] {
-  const setpriv = findProgram("setpriv");
-  if (setpriv === undefined) return [];
-  const flags = ["--pdeathsig", "KILL", "--"];
-  // BusyBox's setpriv lacks the flag, and a sandbox may deny its system calls.
-  const { status } = spawnSync(setpriv, [...flags, setpriv, "--version"], { stdio: "ignore" });
-  return status === 0 ? [setpriv, ...flags] : [];
 }
