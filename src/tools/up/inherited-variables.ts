@@ -53,7 +53,7 @@ export const HIDDEN_VARIABLES: Environment = {
  * so all but the harmless ones are removed.
  */
 export function hideSettings(environment: Environment): Environment {
-  const setting = /^(?:AWS_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_(?!NODE$))/;
+  const setting = /^(?:AWS_|RCLONE_|ETCD_|ETCDCTL_(?!API$|\w+_TIMEOUT$)|QUORATE_(?!NODE$))/;
   const names = Object.keys(environment).filter((name) => setting.test(name));
   return Object.fromEntries(names.map((name) => [name, undefined]));
 }
@@ -72,6 +72,6 @@ export function keepPlugAndPlay(environment: Environment): Environment {
  * meant for this process alone.
  */
 export function dropSettings(environment: Environment): Environment {
-  const foreign = /^(?:AWS_|ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
+  const foreign = /^(?:AWS_|RCLONE_|ETCD_|ETCDCTL_|QUORATE_|NODE_OPTIONS$|NOTIFY_SOCKET$)/;
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !foreign.test(name)));
 }

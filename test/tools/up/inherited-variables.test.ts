@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
-import { dropSettings, HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
+import { dropSettings, HIDDEN_VARIABLES, hideSettings } from "#tools/up/inherited-variables.ts";
 
 const AGENT_VARIABLES = Object.values<FlagTable>(JOIN_FLAGS)
   .flatMap((group) => Object.entries(group))
@@ -27,4 +27,10 @@ test("the command of up --exec finds no inherited join URL", () => {
   const environment = { ...INHERITED, ...HIDDEN_VARIABLES };
   expect(findJoinUrl({ joinUrl: "", secretFile: "" }, environment)).toBeUndefined();
   expect(findPreviousJoinUrl(environment)).toBeUndefined();
+});
+
+test("neither a drill's command nor a local cluster inherits the credentials for the backups", () => {
+  const credentials = { AWS_SECRET_ACCESS_KEY: "k", RCLONE_CONFIG_AZURE_KEY: "k" };
+  expect(Object.keys(hideSettings(credentials))).toEqual(Object.keys(credentials));
+  expect(dropSettings(credentials)).toEqual({});
 });

@@ -60,8 +60,8 @@ export const WRAPPED_FLAGS: FlagTable = { ...NODE_FLAGS, ...AGENT_FLAGS };
  * discovery.
  */
 const PLACEHOLDER_URL = "https://discovery.invalid/token";
-/** The agent's variables for the bucket and for its login to etcd. A member needs neither. */
-const AGENT_CREDENTIALS = /^(?:AWS_|ETCDCTL_(?:USER|PASSWORD)$)/;
+/** The agent's variables for its backups and for its login to etcd. A member needs neither. */
+const AGENT_CREDENTIALS = /^(?:AWS_|RCLONE_|ETCDCTL_(?:USER|PASSWORD)$)/;
 /** Options that make our YAML library parse like etcd's. */
 const YAML = { version: "1.1", uniqueKeys: false, intAsBigInt: true, logLevel: "error" } as const;
 

@@ -103,6 +103,7 @@ test("a member inherits neither the bucket's key nor the agent's password", () =
   const secrets = {
     AWS_SECRET_ACCESS_KEY: "k",
     AWS_SESSION_TOKEN: "t",
+    RCLONE_CONFIG_AZURE_KEY: "k",
     ETCDCTL_USER: "root:p",
     ETCDCTL_PASSWORD: "p",
   };
