@@ -46,6 +46,11 @@ export function hideArguments(argv: readonly string[]): string[] {
   });
 }
 
+/** Hides the options in a flag's value if it is a connection string of rclone, such as `rclone::sftp,pass=…:`. */
+export function hideRcloneOptions(value: string): string {
+  return value.replace(/^(rclone:[^,=]*[,=]).*/is, "$1SECRET");
+}
+
 /** Whether the text contains a join URL, even if either its scheme or its secret is damaged. */
 export function hasJoinSecret(text: string): boolean {
   // Hex digits after "://USER:" are the password of an ordinary URL, such as a proxy's.

@@ -4,6 +4,7 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { getErrorCode, getErrorMessage, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
+import { isRclone, isRemote } from "#lib/flags/backup-flags.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -13,6 +14,7 @@ import type { PrunedBackups } from "../rules/backups/pieces.ts";
 import { type RetentionFacts, selectExpired } from "../rules/backups/retention.ts";
 import { type BackupFormat, type BackupKeys, createEncryptedFormat } from "./backup-format.ts";
 import { type Chunks, type Destination, DirectoryDestination, type StoredFile } from "./destination.ts";
+import { RcloneDestination } from "./rclone-destination.ts";
 
 /** A listed backup. Its `bytes` is only the destination's claim, while everything else comes from the name. */
 export interface Backup extends BackupInfo, StoredFile {}
@@ -213,7 +215,7 @@ async function* updateHash(chunks: Chunks, hash: Hash): AsyncGenerator<Uint8Arra
 }
 
 export interface BackupStoreAccess {
-  /** A directory or `s3://BUCKET/PREFIX`. */
+  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. */
   readonly location: string;
   readonly keys: BackupKeys;
 }
@@ -228,14 +230,15 @@ export async function openStore({ location, keys }: BackupStoreAccess): Promise<
 
 /**
  * Opens a destination without contacting it. The S3 library is large, so it is only loaded for a bucket.
- * @param location A directory or `s3://BUCKET/PREFIX`, as `destinationFlag` accepts it.
- * @param signal Aborts the requests to a bucket.
+ * @param location A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`, as `destinationFlag` accepts it.
+ * @param signal Aborts the requests to a bucket, or kills rclone.
  */
 export async function openDestination(
   location: string,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Destination> {
-  if (!location.startsWith("s3://")) return new DirectoryDestination(location);
+  if (!isRemote(location)) return new DirectoryDestination(location);
+  if (isRclone(location)) return new RcloneDestination(location, signal);
   const { S3Destination } = await import("./s3/s3-destination.ts");
   return new S3Destination(location, signal);
 }

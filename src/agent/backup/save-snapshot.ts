@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
+import { isRemote } from "#lib/flags/backup-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
@@ -34,7 +35,7 @@ export function listSharedDisks(data: DataLocation, file: string, location: stri
   const getDevice = (folder: string): number => statSync(findExistingFolder(folder)).dev;
   const { snapshots, wal } = getDataPaths(data);
   const own = new Map([wal, snapshots].map((folder) => [getDevice(folder), findExistingFolder(folder)]));
-  const written = [dirname(file), ...(location.startsWith("s3://") ? [] : [location])].map(getDevice);
+  const written = [dirname(file), ...(isRemote(location) ? [] : [location])].map(getDevice);
   return [...own]
     .map(([device, folder]) => ({ folder, copies: written.filter((each) => each === device).length }))
     .filter(({ copies }) => copies > 0);

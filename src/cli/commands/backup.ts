@@ -48,7 +48,9 @@ const TIME_FLAG = withoutVariable(
   text("fetch the keys as of this moment, such as '10m ago'", "latest", "TIME|latest"),
 );
 const FOR_REGISTRY = "for a discovery service's backups, use `quorate registry backup`";
-const SOURCE_FLAGS = { "backup-from": sourceFlag("directory or s3://BUCKET/PREFIX to read backups from") };
+const SOURCE_FLAGS = {
+  "backup-from": sourceFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to read backups from"),
+};
 
 const now = defineCommand({
   flags: AGENT_FLAGS,
@@ -71,7 +73,7 @@ const list = defineCommand({
   flags: { Backups: SOURCE_FLAGS, ...AGENT_FLAGS },
   help: `quorate backup list: list the backups
 
-Usage: quorate backup list [--backup-from DIR|S3URL] [FLAGS]
+Usage: quorate backup list [--backup-from DIR|URL] [FLAGS]
 
 Each row is a full backup. With its pieces, the cluster can be restored to any moment from TIME to
 UNTIL, and to any revision from REVISION to LAST-REVISION.
@@ -113,7 +115,7 @@ const fetch = defineCommand({
   flags: { Backups: { ...SOURCE_FLAGS, time: TIME_FLAG, revision: REVISION_FLAG }, Cluster: JOIN_URL_FLAGS },
   help: `quorate backup fetch: save a backup as an etcd snapshot
 
-Usage: quorate backup fetch FILE [--backup-from DIR|S3URL] [--time TIME | --revision N] [FLAGS]
+Usage: quorate backup fetch FILE [--backup-from DIR|URL] [--time TIME | --revision N] [FLAGS]
 
 Decrypts the newest intact backup, applies its pieces, and writes the result to FILE, which must not
 exist yet. The command reads the directory or bucket directly, so it works without the cluster and
@@ -128,7 +130,8 @@ the discovery service.
       throw new UsageError("FILE is missing", { advice: "name the snapshot to write, such as snapshot.db" });
     if (values.backupFrom === "")
       throw new UsageError("--backup-from is missing", {
-        advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
+        advice:
+          "set it to the directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH in which the cluster keeps its backups",
       });
     const target = parseTarget("--time", values.time, values.revision);
     const access = readAccess(values);

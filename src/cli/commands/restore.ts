@@ -4,7 +4,7 @@ import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
-import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { destinationFlag, isRemote } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
@@ -60,7 +60,7 @@ export const restore = defineCommand({
 });
 
 function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string): BackupOrigin | undefined {
-  if (location !== "" && !location.startsWith("s3://") && !isAbsolute(location))
+  if (location !== "" && !isRemote(location) && !isAbsolute(location))
     throw new UsageError(`--backup-from ${location} is a relative path`, {
       advice: "give the absolute path on the cluster's machines",
     });

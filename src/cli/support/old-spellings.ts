@@ -35,7 +35,7 @@ const JOIN_URL_COMMANDS = [
 const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
   ["token resize", "resize SIZE [--join-url JOIN_URL]"],
   ["backup --now", "backup now"],
-  ["backup --from", "backup list|fetch [FILE] --backup-from DIR|S3URL"],
+  ["backup --from", "backup list|fetch [FILE] --backup-from DIR|URL"],
   ["backup --list", "backup list"],
   ...["to", "keep", "data", "data-dir", "store"].map(
     (flag) => [`backup --${flag}`, "registry backup"] as const,
@@ -44,8 +44,8 @@ const REPLACEMENTS: ReadonlyMap<string, string> = new Map([
     (word) => [`up --${word}`, `up ${word} NAME`] as const,
   ),
   ...renameFlags(JOIN_URL_COMMANDS, ["discovery"], "--join-url JOIN_URL"),
-  ...renameFlags(["up"], ["backup-to"], "--restore TIME --backup-from DIR|S3URL"),
-  ...renameFlags(["registry backup"], ["from"], "--backup-from DIR|S3URL [FILE]"),
+  ...renameFlags(["up"], ["backup-to"], "--restore TIME --backup-from DIR|URL"),
+  ...renameFlags(["registry backup"], ["from"], "--backup-from DIR|URL [FILE]"),
   ...renameFlags(["up", "registry backup"], ["data"], "--data-dir DIR"),
   ...renameFlags(["discover", "ctl"], ["token-url", "discovery-url"], "--discovery URL"),
   ...renameFlags(["discover"], ["peer-url"], "--peer-urls URL"),

@@ -1,4 +1,5 @@
 /** The flags for backups, which are the same in every command. Pure. */
+import { UsageError } from "../errors.ts";
 import { duration, type Flag, text, withoutVariable } from "./flags.ts";
 import { retentionFlag } from "./retention-flag.ts";
 
@@ -7,16 +8,48 @@ const WEEK_MS = 7 * 86_400_000;
 /** The value of `--backup-to` that switches backups off on purpose. */
 export const NO_BACKUPS = "none";
 
-/** A directory or `s3://BUCKET/PREFIX`. The default is empty. */
+/** Whether a location is a bucket or a remote of rclone, and not a directory of this machine. */
+export function isRemote(location: string): boolean {
+  return location.startsWith("s3://") || isRclone(location);
+}
+
+/** Whether a location is meant for rclone. It may still be invalid. */
+export function isRclone(location: string): boolean {
+  return /^rclone:/i.test(location);
+}
+
+/**
+ * Splits `rclone:REMOTE:PATH`. It only accepts a named remote, because a connection string can make rclone run any
+ * command, and because a location shows up in logs and in `ps`.
+ * @throws UsageError, which does not repeat the location.
+ */
+export function parseRcloneLocation(location: string): { readonly remote: string; readonly path: string } {
+  const [, remote, path = ""] = /^rclone:(\w[\w.-]*):(\P{Cc}*)$/u.exec(location) ?? [];
+  if (remote === undefined)
+    throw new UsageError("expected rclone:REMOTE:PATH, where REMOTE is a name from rclone's configuration", {
+      advice: "put the remote's options in that configuration, or in RCLONE_CONFIG_ variables",
+    });
+  if (/(?:^|\/)\.\.?(?:\/|$)/.test(path))
+    throw new UsageError('expected a path without "." or ".." as a folder');
+  return { remote, path };
+}
+
+/** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. The default is empty. */
 export function destinationFlag(help: string): Flag<string> {
   const parse = (given: string): string => {
+    if (isRclone(given)) {
+      parseRcloneLocation(given);
+      return given;
+    }
     // Some servers resolve "." and ".." when they store an object, but not when they list objects.
     if (/^s3:.*\/\.\.?(?:\/|$)/.test(given))
       throw new Error('expected a prefix without "." or ".." as a folder');
     if (!/^s3:|:\/\//i.test(given) || /^s3:\/\/[\w.-]{3,255}(?:\/|$)/.test(given)) return given;
-    throw new Error("expected a directory or s3://BUCKET/PREFIX; a server's URL goes in AWS_ENDPOINT_URL");
+    throw new Error(
+      "expected a directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH; a server's URL goes in AWS_ENDPOINT_URL",
+    );
   };
-  return { ...text(help, "", "DIR|S3URL"), parse };
+  return { ...text(help, "", "DIR|URL"), parse };
 }
 
 /** `--backup-from`, for a command that reads a cluster's backups itself. It is empty if backups are switched off. */
@@ -43,7 +76,7 @@ function pieceIntervalFlag(): Flag<number> {
 
 export const BACKUP_FLAGS = {
   "backup-to": destinationFlag(
-    "directory or s3://BUCKET/PREFIX for encrypted backups, or none to turn backups off; needs a join URL",
+    "directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH for encrypted backups, or none to turn backups off; needs a join URL",
   ),
   "backup-interval": duration("time between full backups", "1h", 1000, WEEK_MS),
   "backup-piece-interval": pieceIntervalFlag(),

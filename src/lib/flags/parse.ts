@@ -8,7 +8,7 @@
 
 import { must, unreachable } from "../assert.ts";
 import { getErrorMessage, UsageError } from "../errors.ts";
-import { hasJoinSecret } from "../hide-secrets.ts";
+import { hasJoinSecret, hideRcloneOptions } from "../hide-secrets.ts";
 import { quoteForShell } from "../quote-for-shell.ts";
 import {
   type Flag,
@@ -181,7 +181,7 @@ function parseValue(
   try {
     return flag.parse(text);
   } catch (cause) {
-    throw dialect.error({ type: "badValue", name, flag, text, variable, cause });
+    throw dialect.error({ type: "badValue", name, flag, text: hideRcloneOptions(text), variable, cause });
   }
 }
 

@@ -41,7 +41,7 @@ import { formatPeerUrl, type Plan } from "./plan.ts";
 
 export interface BackupSource {
   readonly target: RestoreTarget;
-  /** A directory or `s3://BUCKET/PREFIX`. */
+  /** As `destinationFlag` accepts it. */
   readonly location: string;
   readonly key: TokenKey;
 }

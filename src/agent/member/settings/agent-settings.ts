@@ -54,7 +54,7 @@ export interface MemberSettings extends Pick<NodeConfig, (typeof MEMBER_FIELDS)[
 }
 
 export interface BackupSettings {
-  /** A directory or `s3://BUCKET/PREFIX`. Empty without backups. */
+  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. Empty without backups. */
   readonly to: string;
   readonly intervalMs: number;
   /** 0 without continuous backup. */

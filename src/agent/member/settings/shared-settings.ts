@@ -1,7 +1,7 @@
 /** Lists the settings that should be equal on all machines of a cluster, for `quorate status` to compare. */
 
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
-import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
+import { isRemote, NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { type Flag, formatDuration, mergeFlagGroups } from "#lib/flags/flags.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";
@@ -22,8 +22,7 @@ export function listSharedSettings(etcd: EtcdCommand, values: JoinValues): Reado
   const own = {
     "replace-after": formatDuration(values.replaceAfter),
     // A directory belongs to its machine, so its path may differ.
-    "backup-to":
-      backupTo.startsWith("s3://") || ["", NO_BACKUPS].includes(backupTo) ? backupTo : "a directory",
+    "backup-to": isRemote(backupTo) || ["", NO_BACKUPS].includes(backupTo) ? backupTo : "a directory",
     "backup-interval": formatDuration(values.backupInterval),
     "backup-piece-interval":
       values.backupPieceInterval === 0 ? "off" : formatDuration(values.backupPieceInterval),

@@ -386,7 +386,7 @@ function checkDisk(machine: AnsweringMachine): Cause | undefined {
 }
 
 export const REPAIR_BACKUPS =
-  "repair that, and run `quorate backup now`; if you change the destination or its AWS_ variables, run `quorate restart` first";
+  "repair that, and run `quorate backup now`; if you change the destination or its variables, run `quorate restart` first";
 const SWITCH_ON =
   "set --backup-to to its destination, or use `--backup-to none` if you want no backups; then run `quorate restart`";
 

@@ -37,7 +37,7 @@ export function getTarget({
 }
 
 export interface BackupOrigin {
-  /** A directory or `s3://BUCKET/PREFIX`. The default is each machine's `--backup-to`. */
+  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. The default is each machine's `--backup-to`. */
   readonly location?: string | undefined;
   /** Another cluster's keys for its backups, in hex. Its secret stays with the operator. */
   readonly keys?: { readonly token: string; readonly name: string; readonly content: string } | undefined;

@@ -29,7 +29,7 @@ export const ADOPT_FLAGS = {
     finish: withoutVariable(boolean("delete the previous token, once no machine has its secret")),
     "delete-backups": withoutVariable(
       destinationFlag(
-        "with --finish, delete the previous secret's backups in this directory or s3://BUCKET/PREFIX",
+        "with --finish, delete the previous secret's backups in this directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH",
       ),
     ),
     machine: AGENT_FLAGS.Cluster.machine,

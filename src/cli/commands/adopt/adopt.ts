@@ -22,7 +22,7 @@ import { finishRotation, inspectPredecessor } from "./replace-secret.ts";
 const HELP = `quorate adopt: create a signed token for a running cluster
 
 Usage: quorate adopt [--endpoints URL[,URL]] [--server URL] [FLAGS]
-       quorate adopt --finish [--delete-backups DIR|S3URL] [FLAGS]
+       quorate adopt --finish [--delete-backups DIR|URL] [FLAGS]
        quorate adopt --endpoints URL[,URL] --join-url JOIN_URL [FLAGS]
 
 Gives a running cluster a join URL, so that \`quorate join\` can replace its members. The command only

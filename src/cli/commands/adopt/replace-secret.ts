@@ -113,7 +113,7 @@ export async function finishRotation(values: AdoptValues): Promise<void> {
   print(`The old token is deleted${domain === undefined ? "" : `, and the new one owns ${domain}`}.`);
   if (location === "" && survey.machines.some(({ takesBackups }) => takesBackups))
     print(
-      "The old secret still reads its backups. To delete them, run this again with --delete-backups DIR|S3URL.",
+      "The old secret still reads its backups. To delete them, run this again with --delete-backups DIR|URL.",
     );
   print(
     "If the secret has leaked, see what its holder may have left behind: quorate docs cluster/replace-secret after-a-leak",

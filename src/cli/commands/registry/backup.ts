@@ -18,7 +18,7 @@ import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
-import { destinationFlag } from "#lib/flags/backup-flags.ts";
+import { destinationFlag, isRemote } from "#lib/flags/backup-flags.ts";
 import { type FlagValues, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import { SECRET_VARIABLE } from "#lib/flags/secret-flags.ts";
@@ -30,10 +30,14 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 
 const FLAGS = {
   Backups: {
-    to: withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to store the backup in")),
+    to: withoutVariable(
+      destinationFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to store the backup in"),
+    ),
     keep: withoutVariable(retentionFlag("24")),
     // This flag selects what the command does, so it must not default to QUORATE_BACKUP_TO, which is for a cluster.
-    "backup-from": withoutVariable(destinationFlag("directory or s3://BUCKET/PREFIX to read backups from")),
+    "backup-from": withoutVariable(
+      destinationFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to read backups from"),
+    ),
     time: withoutVariable(text("time of the backup to fetch, as listed; defaults to the newest", "", "TIME")),
     "secret-file": text(
       `file with the secret that encrypts the backups, which can also be in ${SECRET_VARIABLE}`,
@@ -55,8 +59,8 @@ type Values = FlagValues<MergedGroups<typeof FLAGS>>;
 
 const HELP = `quorate registry backup: back up the registry, or fetch one of its backups
 
-Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|S3URL
-       quorate registry backup --backup-from DIR|S3URL [FILE]
+Usage: quorate registry backup [--data-dir DIR] FILE | --to DIR|URL
+       quorate registry backup --backup-from DIR|URL [FILE]
 
 Backs up the registry of the packaged service on this machine, which can keep running. To back up
 another service, give its --data-dir, and its --store flags if it has any.
@@ -64,10 +68,10 @@ another service, give its --data-dir, and its --store flags if it has any.
 The backup replaces FILE. Keep it secret, because it holds every token, along with the admin key,
 ACME account key and certificate that --public keeps in the data directory.
 
-With --to, the backup goes to a directory or bucket instead. To encrypt it, put a secret of 64 hex
-digits in --secret-file. For a bucket, that secret is required.
+With --to, the backup goes to a directory, a bucket or a remote of rclone instead. To encrypt it,
+put a secret of 64 hex digits in --secret-file. That secret is only optional for a directory.
 
-With --backup-from, the command lists the backups in a directory or bucket. If you add FILE, which
+With --backup-from, the command lists the backups in such a location. If you add FILE, which
 must not exist yet, it fetches the newest intact one.
 
 To restore the registry, stop the service and run \`quorate registry copy --from FILE --to DIR|URL\`.
@@ -148,13 +152,13 @@ function readSecret(secretFile: string): string | undefined {
 }
 
 /**
- * Chooses the encrypted format if there is a secret. A bucket requires that format: it is verified as it arrives, so a
+ * Chooses the encrypted format if there is a secret. A remote location requires that format: it is verified as it arrives, so a
  * hostile bucket cannot make us fill the disk.
  */
 function chooseFormat(secretFile: string, location: string): BackupFormat {
   const secret = readSecret(secretFile);
-  if (secret === undefined && location.startsWith("s3://"))
-    throw new UsageError("a backup in a bucket must be encrypted", {
+  if (secret === undefined && isRemote(location))
+    throw new UsageError("a backup in a bucket or on a remote must be encrypted", {
       advice: "set --secret-file to the file with its secret; `openssl rand -hex 32` creates a new one",
     });
   if (secret === undefined) return PLAIN_FORMAT;

@@ -87,7 +87,7 @@ const FLAGS = {
       ),
     ),
     revision: REVISION_FLAG,
-    "backup-from": sourceFlag("directory or s3://BUCKET/PREFIX to read the backup from"),
+    "backup-from": sourceFlag("directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH to read the backup from"),
     ...JOIN_URL_FLAGS,
   },
   "For tests and scripts": {
@@ -114,7 +114,7 @@ const HELP = `quorate up: run a local cluster for development
 
 Usage: quorate up [FLAGS] [-- MEMBER FLAGS]
        quorate up [FLAGS] --exec -- PROGRAM [ARGUMENT...]
-       quorate up --restore TIME|latest --backup-from DIR|S3URL [FLAGS] [-- MEMBER FLAGS]
+       quorate up --restore TIME|latest --backup-from DIR|URL [FLAGS] [-- MEMBER FLAGS]
        quorate up kill|pause|resume|start|destroy NAME
 
 Starts a discovery service and a cluster on this machine. Flags after -- are passed to every member.
@@ -239,7 +239,8 @@ function readBackupSource(
   const target = parseTarget("--restore", values.restore, values.revision);
   if (values.backupFrom === "")
     throw new UsageError("--restore needs --backup-from", {
-      advice: "set it to the directory or s3://BUCKET/PREFIX in which the cluster keeps its backups",
+      advice:
+        "set it to the directory, s3://BUCKET/PREFIX or rclone:REMOTE:PATH in which the cluster keeps its backups",
     });
   const joinUrl = resolveJoinUrl(values);
   const { key, url } = readJoinUrl(joinUrl, findPreviousJoinUrl(process.env, joinUrl));
