@@ -94,9 +94,7 @@ test("the guide's cluster is restored, heals, survives a new secret, and rejects
  */
 async function replaceSecret(operator: Terminal, hosts: readonly Host[]): Promise<string> {
   const follow = (title: string): Promise<void> =>
-    operator.follow(
-      findSection(ROTATION, title).replaceAll("infra3", "infra4").replace("1 old backup", "… old backup…"),
-    );
+    operator.follow(findSection(ROTATION, title).replaceAll("infra3", "infra4"));
   const takeStep = async (title: string, edit: string): Promise<void> => {
     for (const host of hosts) await host.type(`sed -i '${edit}' ${SETTINGS}`);
     await follow(title);

@@ -34,8 +34,19 @@ test("--backup-keep all needs no permission to delete", async (context) => {
   await expect(bucket.remove("in-parts")).rejects.toThrow("Access Denied");
 
   const joinUrl = await service.newSignedToken(1);
-  const env = { QUORATE_BACKUP_TO: s3.bucket, QUORATE_BACKUP_INTERVAL: "2s", QUORATE_BACKUP_KEEP: "all" };
-  const { program } = await startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags: [], env });
+  const env = {
+    QUORATE_BACKUP_TO: s3.bucket,
+    QUORATE_BACKUP_INTERVAL: "6s",
+    QUORATE_BACKUP_PIECE_INTERVAL: "1s",
+    QUORATE_BACKUP_KEEP: "all",
+  };
+  const { program, clientUrl } = await startMember(lab, withAgent(etcd, joinUrl), {
+    name: "a",
+    flags: [],
+    env,
+  });
+  await program.waitForOutput(/saved a backup/);
+  await etcdctl(lab, etcd, [clientUrl], "3", "put", "key", "in a piece");
   await program.waitForOutput(/(saved a backup.*){3}/s);
   expect(program.output).not.toMatch(/the backup failed|Access Denied/);
   const listing = await lab.ok(QUORATE, [
@@ -47,6 +58,7 @@ test("--backup-keep all needs no permission to delete", async (context) => {
     joinUrl,
   ]);
   expect(listing.match(/^20\d\d-/gm)?.length).toBeGreaterThanOrEqual(3);
+  expect(listing, "a backup whose pieces reach revision 2").toMatch(/ 1 +20\S+Z +2$/m);
 });
 
 test("an endless listing fails the backup and the commands, and the member keeps taking writes", async (context) => {

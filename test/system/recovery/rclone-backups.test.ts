@@ -12,7 +12,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openDestination } from "#agent/backup/backup-store.ts";
+import { getPiecesFolder } from "#agent/backup/pieces/piece-format.ts";
+import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { checkDestination } from "#test/agent/backup/destination-contract.ts";
 import { waitForReport, withAgent } from "#test/interop/agent/under-join.ts";
 import { etcd35, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
@@ -40,9 +43,9 @@ async function openRemote(
   return { ...remote, lab, program };
 }
 
-async function listNames(location: string): Promise<string[]> {
+async function listNames(location: string, prefix = "cluster-"): Promise<string[]> {
   const names = [];
-  for await (const { name } of (await openDestination(location)).list("cluster-")) names.push(name);
+  for await (const { name } of (await openDestination(location)).list(prefix)) names.push(name);
   return names;
 }
 
@@ -160,17 +163,26 @@ test("a cluster backs up to Azurite, and is restored from there", async (context
   const [etcd] = requireFound(context, requireBoth(etcd35, azurite));
   const { lab, location } = await openRemote(context, "Azurite");
   const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
-  const env = { QUORATE_BACKUP_TO: location };
+  const env = { QUORATE_BACKUP_TO: location, QUORATE_BACKUP_PIECE_INTERVAL: "1s", QUORATE_BACKUP_KEEP: "1" };
   const member = await startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags: [], env });
   await waitUntilReady([member]);
   await waitForReport(joinUrl, "a");
   const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [member.clientUrl], "3", ...args);
   const quorate = (...args: string[]): Promise<string> => lab.ok(QUORATE, [...args, "--join-url", joinUrl]);
 
-  await ctl("put", "key", "before");
-  await quorate("backup", "now");
-  await ctl("put", "key", "after");
-  expect(await quorate("backup", "list", "--backup-from", location)).toMatch(/^20\S+Z +\S+ \w+ +1 +2$/m);
-  await quorate("restore", "--time=latest", "--yes", "--backup-from", location);
+  await member.program.waitForOutput(/saved a backup/);
+  for (const value of ["before", "after"]) await ctl("put", "key", value);
+  const from = `--backup-from=${location}`;
+  await expect.poll(() => quorate("backup", "list", from), { timeout: 60_000 }).toMatch(/ 1 +20\S+Z +3$/m);
+  expect(await quorate("up", "--revision=2", from, `--exec=${QUORATE} ctl get key`)).toContain("key\nbefore");
+  const countPieces = async (): Promise<number> => {
+    const folder = getPiecesFolder(deriveBackupKeys(requireJoinUrl(joinUrl).key));
+    return (await listNames(location, folder)).length;
+  };
+  expect(await countPieces()).toBeGreaterThan(0);
+  await quorate("restore", "--revision=2", "--yes", from);
   expect(await ctl("get", "key")).toBe("key\nbefore");
+
+  // The old chain goes with its backup, once the new cluster has one of its own.
+  await expect.poll(countPieces, { timeout: 60_000 }).toBe(0);
 });

@@ -1,5 +1,5 @@
 /** The procedure of docs/cluster/replace-secret.md, and what each credential reaches before and after it. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
@@ -7,6 +7,7 @@ import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { ETCDS, etcd36, etcd37, quorateNode } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
+import { abbreviateToken } from "#wire/signed/messages.ts";
 import { Application } from "./application.ts";
 import { FOUNDERS, type Secrets, Site } from "./site.ts";
 
@@ -114,9 +115,11 @@ test.for([...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node",
     expect(await tryIntruders()).toEqual([[], [], [], []]);
     expect(await listOpenPorts(lab, site, "new-app")).toEqual([2379]);
     await site.ok([old], "backup", "fetch", `--backup-from=${site.backups}`, "old.db");
-    expect(await site.ok(both, "adopt", "--finish", `--delete-backups=${site.backups}`)).toContain(
-      "Deleted 1 old backup",
+    expect(await site.ok(both, "adopt", "--finish", `--delete-backups=${site.backups}`)).toMatch(
+      /Deleted [1-3] old backup/,
     );
+    const oldToken = abbreviateToken(requireJoinUrl(old).key.token);
+    expect(readdirSync(site.backups).filter((name) => name.includes(oldToken))).toEqual([]);
     expect((await site.run([old], "backup", "list", `--backup-from=${site.backups}`)).output).toContain(
       "has no backup",
     );
