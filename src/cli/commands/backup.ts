@@ -5,7 +5,6 @@ import { backUpNow } from "#agent/backup/back-up-now.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
-import { getReach } from "#agent/rules/backups/pieces.ts";
 import {
   chooseListed,
   describeReach,
@@ -42,8 +41,6 @@ A cluster takes its own backups if its machines run \`quorate join\` with --back
 discovery service instead of a cluster, use \`quorate registry backup\`.
 `;
 
-const HEADINGS = ["TIME", "SIZE", "GENERATION", "REVISION"];
-const PIECE_HEADINGS = ["UNTIL", "LAST-REVISION"];
 const TIME_FLAG = withoutVariable(
   text("fetch the keys as of this moment, such as '10m ago'", "latest", "TIME|latest"),
 );
@@ -149,24 +146,20 @@ export const backup = defineCommandGroup("backup", HELP, { now, list, fetch });
 /** `machines` is only set if the machines were asked. */
 type Row = ListedBackup & { readonly machines?: readonly string[] };
 
-function printTable(backups: readonly Row[], showsPieces: boolean): void {
-  const rows = backups.map((backup) => {
-    const { time, bytes, generation, revision, machines } = backup;
-    const pieces = getAppliedPieces(backup)
-      ? [formatTime(getReachTime(backup)), `${getReach(backup).revision}`]
-      : ["-", "-"];
-    return [
-      ...[formatTime(time), formatHumanBytes(bytes), `${generation}`, `${revision}`],
-      ...(showsPieces ? pieces : []),
-      ...(machines === undefined ? [] : [toPrintable(machines.join(","))]),
-    ];
-  });
-  const headings = [
-    ...HEADINGS,
-    ...(showsPieces ? PIECE_HEADINGS : []),
-    ...(backups[0]?.machines ? ["MACHINES"] : []),
-  ];
-  process.stdout.write(`${alignColumns([headings, ...rows]).join("\n")}\n`);
+function printTable(rows: readonly Row[], showsPieces: boolean): void {
+  const columns: Record<string, (row: Row) => string> = {
+    TIME: ({ time }) => formatTime(time),
+    SIZE: ({ bytes }) => formatHumanBytes(bytes),
+    GENERATION: ({ generation }) => `${generation}`,
+    REVISION: ({ revision }) => `${revision}`,
+    ...(showsPieces && {
+      UNTIL: (row) => (getAppliedPieces(row) === undefined ? "-" : formatTime(getReachTime(row))),
+      "LAST-REVISION": (row) => `${getAppliedPieces(row)?.revision ?? "-"}`,
+    }),
+    ...(rows[0]?.machines && { MACHINES: ({ machines = [] }) => toPrintable(machines.join(",")) }),
+  };
+  const cells = rows.map((row) => Object.values(columns).map((format) => format(row)));
+  process.stdout.write(`${alignColumns([Object.keys(columns), ...cells]).join("\n")}\n`);
 }
 
 /** @throws RefusedError backup_missing if there is no backup; BackupError. */
@@ -188,16 +181,16 @@ async function fetchIntact(
   file: string,
 ): Promise<ListedBackup> {
   for (let backups = await readDestination(access, target); backups.length > 0; ) {
-    const backup = chooseListed(backups, target, access.location, "--time");
+    const chosen = chooseListed(backups, target, access.location, "--time");
     try {
-      await fetchBackup({ ...access, name: backup.name, file, reach: getAppliedPieces(backup) });
-      const shortfall = explainShortfall(backup, backups, target);
+      await fetchBackup({ ...access, name: chosen.name, file, reach: getAppliedPieces(chosen) });
+      const shortfall = explainShortfall(chosen, backups, target);
       if (shortfall !== undefined) printNote(`warning: ${shortfall}`);
-      return backup;
+      return chosen;
     } catch (error) {
       if (!hasCode(error, "backup_damaged")) throw error;
       printNote(`warning: ${getErrorMessage(error)}`);
-      backups = backups.filter((each) => each !== backup);
+      backups = backups.filter((each) => each !== chosen);
     }
   }
   throw new RefusedError("backup_missing", `${access.location} has no intact backup`, {

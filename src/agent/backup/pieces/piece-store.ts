@@ -13,7 +13,7 @@ import {
   selectExpiredChains,
   startReach,
 } from "#agent/rules/backups/pieces.ts";
-import { findBackup, isAfterTarget, listBefore } from "#agent/rules/backups/restore-target.ts";
+import { findBackup, isAfterTarget, isWholeBackup, listBefore } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
@@ -40,7 +40,7 @@ const CHAINS_MAX = { target: 4, all: 64 };
 /** How many requests run at once, and how many bytes of pieces they may fetch together. */
 const BATCH = { count: 8, bytes: 32_000_000 };
 
-/** Every method throws BackupError if the destination fails. */
+/** The methods that write throw BackupError if the destination fails. Those that read say so in a reach's `problem`. */
 export class PieceStore {
   readonly #destination: Destination;
   readonly #keys: BackupKeys;
@@ -71,11 +71,7 @@ export class PieceStore {
     const relevant = target === undefined ? backups.slice(0, CHAINS_MAX.all) : selectClosest(backups, target);
     const reaches = new Map<string, Reach>();
     const unread = new Map<string, Chain>();
-    for await (const chain of mapInBatches(
-      relevant,
-      () => 0,
-      (backup) => this.#listChain(backup),
-    )) {
+    for await (const chain of mapInBatches(relevant, (backup) => this.#listChain(backup))) {
       if (chain.pieces.length === 0 && chain.reach.problem === undefined) continue;
       reaches.set(chain.backup.name, chain.reach);
       unread.set(chain.backup.name, chain);
@@ -84,9 +80,9 @@ export class PieceStore {
       backups.map((backup) => ({ ...backup, reach: reaches.get(backup.name) }));
     if (target === undefined) return withReach();
     // Reading a chain can only shorten its reach, so another backup may be the best one afterwards.
-    while (readsPieces) {
-      const chain = unread.get(findBackup(withReach(), target)?.name ?? "");
-      if (chain === undefined) break;
+    const findUnread = (): Chain | undefined =>
+      readsPieces ? unread.get(findBackup(withReach(), target)?.name ?? "") : undefined;
+    for (let chain = findUnread(); chain !== undefined; chain = findUnread()) {
       unread.delete(chain.backup.name);
       reaches.set(chain.backup.name, await this.#readChain(chain, target, () => undefined));
     }
@@ -135,30 +131,34 @@ export class PieceStore {
     await this.#runStep("remove old pieces", () => this.#destination.removeFolder(getPiecesFolder(previous)));
   }
 
-  #listChain(backup: NamedBackup): Promise<Chain> {
+  /** A failure only shortens the chain, because it must not keep anybody from restoring the full backup. */
+  async #listChain(backup: NamedBackup): Promise<Chain> {
     const { previous } = this.#keys;
     const isPrevious = previous !== undefined && createEncryptedFormat(previous).parse(backup.name);
     const keys = isPrevious ? previous : this.#keys;
-    return this.#runStep("list the pieces", async () => {
-      const listed: ListedPiece[] = [];
-      let foreign: string | undefined;
-      let count = 0;
-      for await (const { name, bytes } of this.#destination.list(getChainFolder(keys, backup))) {
+    const folder = getChainFolder(keys, backup);
+    const listed: ListedPiece[] = [];
+    let problem: string | undefined;
+    let count = 0;
+    try {
+      for await (const { name, bytes } of this.#destination.list(folder)) {
         count += 1;
         if (count > LISTED_MAX) throw new Error(`one backup has more than ${LISTED_MAX} of them`);
         const piece = parsePieceName(keys, backup, name);
         if (piece !== undefined)
           listed.push({ ...piece, name, bytes: Number.isSafeInteger(bytes) ? Math.max(0, bytes) : 0 });
         else if (name.endsWith(".piece") && parseTemporaryName(basename(name)) === undefined)
-          foreign = `a piece in ${getChainFolder(keys, backup)} was renamed, or belongs to another backup`;
+          problem = `a piece in ${folder} was renamed, or belongs to another backup`;
       }
-      const { pieces, reach } = followChain(backup, listed);
-      return { backup, keys, pieces, reach: { ...reach, problem: reach.problem ?? foreign } };
-    });
+    } catch (error) {
+      problem = this.#explain("list the pieces", error);
+    }
+    const { pieces, reach } = followChain(backup, listed);
+    return { backup, keys, pieces, reach: { ...reach, problem: reach.problem ?? problem } };
   }
 
-  /** Reads a chain up to the target, or up to its first damaged piece, and returns how far it got. */
-  #readChain(chain: Chain, target: RestoreTarget, use: (piece: Buffer) => void): Promise<Reach> {
+  /** Reads a chain up to the target, or up to its first unreadable piece, and returns how far it got. */
+  async #readChain(chain: Chain, target: RestoreTarget, use: (piece: Buffer) => void): Promise<Reach> {
     const last = chain.pieces.findIndex(
       (piece) => isAfterTarget(piece, target) || piece.revision === target.revision,
     );
@@ -167,29 +167,33 @@ export class PieceStore {
       piece,
       content: await this.#download(chain.keys, piece),
     });
-    return this.#runStep("fetch a piece", async () => {
-      let reach = startReach(chain.backup);
-      for await (const { piece, content } of mapInBatches(needed, ({ bytes }) => bytes, download)) {
-        if (typeof content === "string") return { ...reach, problem: content };
-        use(content);
-        if (isAfterTarget(piece, target)) return stopAtTarget(reach, content, target);
-        reach = extendReach(reach, piece);
-      }
-      return last === -1 ? chain.reach : reach;
-    });
+    let reach = startReach(chain.backup);
+    for await (const { piece, content } of mapInBatches(needed, download, ({ bytes }) => bytes)) {
+      if (typeof content === "string") return { ...reach, problem: content };
+      use(content);
+      if (isAfterTarget(piece, target)) return stopAtTarget(reach, content, target);
+      reach = extendReach(reach, piece);
+    }
+    return last === -1 ? chain.reach : reach;
   }
 
-  /** Returns the decrypted piece, or says why it is damaged. */
+  /** Returns the decrypted piece, or says why it cannot be read. */
   async #download(keys: BackupKeys, { name }: ListedPiece): Promise<Buffer | string> {
     const chunks: Uint8Array[] = [];
     try {
       for await (const chunk of createEncryptedFormat(keys).open(name, this.#destination.get(name)))
         chunks.push(chunk);
     } catch (error) {
-      if (!hasCode(error, "backup_damaged")) throw error;
-      return `piece ${name} is damaged: ${getErrorMessage(error)}`;
+      const isDamaged = hasCode(error, "backup_damaged");
+      return isDamaged
+        ? `piece ${name} is damaged: ${getErrorMessage(error)}`
+        : this.#explain("fetch a piece", error);
     }
     return Buffer.concat(chunks);
+  }
+
+  #explain(action: string, error: unknown): string {
+    return `quorate ${toBackupError(action, this.#destination.location, error).problem}`;
   }
 
   #runStep<T>(action: string, work: () => Promise<T>): Promise<T> {
@@ -210,6 +214,7 @@ interface Chain {
 /** Also selects the closest backup of the cluster before, because the closest one may only come from a copy of that. */
 function selectClosest(backups: readonly ListedBackup[], target: RestoreTarget): readonly ListedBackup[] {
   const early = listBefore(backups, target);
+  if (early[0] !== undefined && isWholeBackup(early[0], target)) return [];
   const other = early.find(({ clusterId }) => clusterId !== early[0]?.clusterId);
   return early.filter((backup, rank) => rank < CHAINS_MAX.target || backup === other);
 }
@@ -231,8 +236,8 @@ function stopAtTarget(before: Reach, piece: Buffer, target: RestoreTarget): Reac
 /** Yields the results in order, while it works on a few items at once. */
 async function* mapInBatches<Item, Result>(
   items: readonly Item[],
-  getBytes: (item: Item) => number,
   work: (item: Item) => Promise<Result>,
+  getBytes: (item: Item) => number = () => 0,
 ): AsyncGenerator<Result> {
   let batch: Item[] = [];
   let bytes = 0;

@@ -2,14 +2,21 @@
  * Continuous backup stores the writes after a full backup as a chain of pieces. These rules say how far a chain reaches,
  * when it is too far behind, and when it expires. docs/internals/backups.md explains them. Pure.
  */
-import { comparePositions } from "../lineage.ts";
-import type { BackupInfo } from "./backup-info.ts";
+import { comparePositions, type LogPosition } from "../lineage.ts";
 
 /** The backup to which a chain belongs. Both values are known before that backup has been stored. */
-export type ChainId = Pick<BackupInfo, "clusterId" | "time">;
+export interface ChainId {
+  readonly clusterId: string;
+  readonly time: number;
+}
 
 /** A state of a cluster. The state has every write up to `revision`, and also every write up to `lastEntry`. */
-export type HistoryPoint = Pick<BackupInfo, "time" | "revision" | "lastEntry">;
+export interface HistoryPoint {
+  /** In milliseconds since 1970, by the clock of the machine that has stored it. */
+  readonly time: number;
+  readonly revision: number;
+  readonly lastEntry: LogPosition;
+}
 
 /** The facts in a piece's name. It has every revision from `firstRevision` to `revision`, which arrived at `time`. */
 export interface PieceInfo extends HistoryPoint {

@@ -20,6 +20,11 @@ export function isAfterTarget(
   return target.time !== "latest" && point.time > target.time;
 }
 
+/** Whether the target is the time of the backup itself, which then needs no piece. @param backup From `listBefore`. */
+export function isWholeBackup(backup: ListedBackup, target: RestoreTarget): boolean {
+  return target.time !== "latest" && backup.time >= target.time;
+}
+
 /** Returns the backups from which a restore could start, the closest to the target first. It ignores their pieces. */
 export function listBefore<T extends ListedBackup>(backups: readonly T[], target: RestoreTarget): T[] {
   // Ignore the milliseconds, because backups are listed with whole seconds. Only those of version 0.4 and those from
@@ -46,7 +51,7 @@ export function findBackup<T extends ListedBackup>(
 ): T | undefined {
   const [closest, ...others] = listBefore(backups, target);
   if (closest === undefined) return undefined;
-  if (target.time !== "latest" && closest.time >= target.time) return closest;
+  if (isWholeBackup(closest, target)) return closest;
   const earlier = others.filter(
     ({ clusterId, revision }) => clusterId === closest.clusterId && revision <= closest.revision,
   );
@@ -100,8 +105,7 @@ export function explainShortfall(
 ): string | undefined {
   const { revision } = getReach(backup);
   const { isAtTarget, problem } = backup.reach ?? {};
-  const isWholeBackup = target.time !== "latest" && backup.time >= target.time;
-  if (isAtTarget || isWholeBackup || revision === target.revision) return undefined;
+  if (isAtTarget || isWholeBackup(backup, target) || revision === target.revision) return undefined;
   const limit = `the backups only reach ${describeReach(backup)}`;
   if (problem !== undefined) return `${limit}, because ${problem}`;
   if (target.revision !== undefined) return `${limit}, not revision ${target.revision}`;

@@ -129,6 +129,24 @@ describe("a chain ends before a piece that is", () => {
   });
 });
 
+test.for(["list", "get"] as const)(
+  "the full backup can be restored if the destination denies `%s` for pieces",
+  async (method) => {
+    const { stored, destination } = await storeChain();
+    const original = destination[method].bind(destination);
+    Object.assign(destination, {
+      [method](name: string) {
+        if (name.startsWith("pieces-")) throw new Error("Access Denied");
+        return original(name);
+      },
+    });
+    expect(await plan(stored, LATEST)).toMatchObject({
+      revision: 10,
+      shortfall: expect.stringMatching(/because quorate cannot .*Access Denied$/),
+    });
+  },
+);
+
 test("an earlier backup's pieces are used while they get further than those of the closest backup", async () => {
   const { stored, files, findPiece } = await storeChain();
   const next = await stored.addBackup(25);
@@ -144,9 +162,9 @@ test("an earlier backup's pieces are used while they get further than those of t
 test("no listed backup reaches beyond the target, in case the plan cannot use the best one", async () => {
   const { stored } = await storeChain();
   await stored.addPiece(await stored.addBackup(25), 26, 40);
-  const query = { target: { time: getArrival(25) }, readsPieces: true };
+  const query = { target: { time: getArrival(33) } };
   const listed = await stored.pieces.addReach(await stored.backups.list(), query);
-  expect(listed.map(({ reach }) => reach?.revision)).toEqual([25, 20]);
+  expect(listed.map(({ reach }) => reach?.revision)).toEqual([25, 30]);
 });
 
 test("a moment between the end of a chain and the next backup is out of reach, unless the cluster was idle", async () => {
