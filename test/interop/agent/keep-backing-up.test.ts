@@ -32,7 +32,7 @@ test("a member with users shows a failed backup until the next one is stored, wi
   const settings = {
     member: toMemberSettings(config),
     credentials: readEtcdctlCredentials({ ETCDCTL_USER: "root:secret", ETCDCTL_INSECURE_TRANSPORT: "true" }),
-    backup: { to: backupTo, intervalMs: 100, keep: 1 },
+    backup: { to: backupTo, intervalMs: 100, pieceIntervalMs: 0, keep: 1 },
     token: { joinUrl: formatJoinUrl("http://localhost", KEY), secretFile: "" },
     nameServers: config.nameServers,
   } as AgentSettings;

@@ -66,7 +66,7 @@ test("a deleted prefix comes back with every earlier write, and blank machines t
   const drill = (time: string, command: string): string =>
     `quorate up --restore '${time}' --backup-from $BACKUP_TO --exec '${command}' 2> /dev/null`;
   await operator.type(
-    drill("20s ago", "quorate ctl get --prefix /app/ --print-value-only"),
+    drill("25s ago", "quorate ctl get --prefix /app/ --print-value-only"),
     "value\nvalue\nvalue",
   );
   const replay = drill("latest", "timeout 10 quorate ctl watch --prefix /app/ --rev 1 -w fields");
