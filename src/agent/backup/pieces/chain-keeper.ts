@@ -173,12 +173,14 @@ export class ChainKeeper implements ScheduledChains {
     const isEnough = own !== undefined && !needsNewBackup(own, member);
     if (isEnough && own.backup?.name === this.#backups[0]?.name) return true;
     let hasChain = isEnough;
+    // Count a lag from before the question, because a silent machine delays all the responses.
+    const askedAt = clock.date();
     for (const machine of await askOthers()) {
       const { backup: name, lagMs = Number.POSITIVE_INFINITY } = machine?.pieces ?? {};
       // A backup that this machine does not list is in another destination, or is newer than the listing.
       const backup = this.#backups.find((each) => each.name === name);
       if (backup === undefined) continue;
-      this.#completeAt = Math.max(this.#completeAt ?? 0, clock.date() - lagMs);
+      this.#completeAt = Math.max(this.#completeAt ?? 0, askedAt - lagMs);
       this.#retireBefore(backup);
       // The chain of an older backup has the same old users as this machine's.
       hasChain ||= this.#findOwnChain() === undefined;
