@@ -77,8 +77,8 @@ export class ChainKeeper implements ScheduledChains {
     const { intervalMs, clock } = this.#options;
     // Give a member that has just started the time to find the chain, before it reports the age of the full backup.
     const isKnown = this.#completeAt !== undefined || clock.now() - this.#startedMs > LATE_MS.warning;
-    const completeAt = Math.max(this.#completeAt ?? 0, this.#backups[0]?.time ?? 0);
-    const lagMs = isKnown && completeAt > 0 ? Math.max(0, clock.date() - completeAt) : undefined;
+    const completeAt = this.#findLatest([this.#completeAt ?? 0, ...this.#backups.map(({ time }) => time)]);
+    const lagMs = isKnown && completeAt > 0 ? clock.date() - completeAt : undefined;
     const problem = this.#chains.at(-1)?.progress.problem ?? this.#problem;
     return { intervalMs, lagMs, backup: this.#findOwnChain()?.backup?.name, problem };
   }
@@ -122,7 +122,7 @@ export class ChainKeeper implements ScheduledChains {
     try {
       const backup = await save((time) => (chain = this.#begin({ ...info, time }, authRevision)));
       if (chain !== undefined) chain.backup = backup;
-      this.#completeAt = Math.max(this.#completeAt ?? 0, backup.time);
+      this.#noteComplete(backup.time);
       this.noteBackups([backup, ...this.#backups]);
       this.#retireBefore(backup);
       return backup;
@@ -144,7 +144,7 @@ export class ChainKeeper implements ScheduledChains {
     const onProgress = (next: ChainProgress): void => {
       chain.progress = next;
       if (chain.backup === undefined) return;
-      this.#completeAt = Math.max(this.#completeAt ?? 0, next.completeAt);
+      this.#noteComplete(next.completeAt);
       if (next.pieces > 0) this.#problem = undefined;
       this.#stopIfRetired(chain);
     };
@@ -180,12 +180,22 @@ export class ChainKeeper implements ScheduledChains {
       // A backup that this machine does not list is in another destination, or is newer than the listing.
       const backup = this.#backups.find((each) => each.name === name);
       if (backup === undefined) continue;
-      this.#completeAt = Math.max(this.#completeAt ?? 0, askedAt - lagMs);
+      this.#noteComplete(askedAt - lagMs);
       this.#retireBefore(backup);
       // The chain of an older backup has the same old users as this machine's.
       hasChain ||= this.#findOwnChain() === undefined;
     }
     return hasChain;
+  }
+
+  #noteComplete(time: number): void {
+    this.#completeAt = this.#findLatest([this.#completeAt ?? 0, time]);
+  }
+
+  /** Ignores times in the future, or a clock that was ahead would hide any lag until that time has come. */
+  #findLatest(times: readonly number[]): number {
+    const now = this.#options.clock.date();
+    return Math.max(0, ...times.filter((time) => time <= now));
   }
 
   /** Returns the chain that this machine continues, unless it is behind or superseded. */
@@ -200,7 +210,7 @@ export class ChainKeeper implements ScheduledChains {
 
   #isBehind({ progress }: Chain): boolean {
     const { clock, intervalMs } = this.#options;
-    return clock.date() - progress.completeAt > intervalMs + LATE_MS.chain;
+    return Math.abs(clock.date() - progress.completeAt) > intervalMs + LATE_MS.chain;
   }
 
   /** Lets the chains of older backups end, because this backup has a chain of its own. */
