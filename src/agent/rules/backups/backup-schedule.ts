@@ -21,6 +21,11 @@ const REQUEST_TIMEOUT_MS = { quorum: 20_000, turn: 60_000 };
 const RETRY_MS = 60_000;
 /** During a pause, check the wall clock this often, because setting the clock forward can make a backup due. */
 const CLOCK_CHECK_MS = 30_000;
+/**
+ * With continuous backup, list the backups at least this often. Nothing else tells a machine that another one has
+ * superseded or removed the backup whose chain it continues.
+ */
+const LIST_AGAIN_MS = 300_000;
 
 /**
  * The I/O that the schedule needs. Methods throw a BackupError that names the failed step, or an error with the code
@@ -173,7 +178,7 @@ export class BackupSchedule {
 
   /** Takes a backup if one is due. @returns the pause before the next call, in milliseconds. */
   async #step(): Promise<number> {
-    const { clock, intervalMs, onCurrent, onFailure } = this.#options;
+    const { clock, chains, intervalMs, onCurrent, onFailure } = this.#options;
     const io = this.#io;
     this.#isWoken = false;
     try {
@@ -189,7 +194,8 @@ export class BackupSchedule {
       if (isWaiting) return POLL_MS;
       this.#failures = 0;
       onCurrent();
-      return Math.max(1, this.#dueAt - clock.date());
+      const pauseMs = Math.max(1, this.#dueAt - clock.date());
+      return chains === undefined ? pauseMs : Math.min(pauseMs, LIST_AGAIN_MS);
     } catch (error) {
       if (!isExpectedError(error)) throw error;
       if (hasCode(error, "cluster_unavailable")) {
