@@ -5,6 +5,7 @@ import { followAdvice, isTrulyGone } from "./follow-advice.ts";
 import { leaveMembersSick } from "./follow-status.ts";
 import type { Condition, Host } from "./host.ts";
 import { type Command, Operator } from "./operator.ts";
+import type { Piece, PieceFolder } from "./pieces.ts";
 import type { World } from "./world.ts";
 
 const HOSTS_MAX = 7;
@@ -59,6 +60,24 @@ function causeSickness(condition: Condition): (context: FaultContext) => void {
     causeCondition(condition)({ ...context, later });
     ACTIONS.spare(context);
   };
+}
+
+/** Returns a fault that hits one of the newest pieces, which a restore is likely to need. */
+function spoilPiece(spoil: (piece: Piece, folder: PieceFolder) => unknown): (context: FaultContext) => void {
+  return ({ world, host: { backups } }) => {
+    if (backups === undefined) return;
+    const folder = world.getPieces(backups);
+    const newest = [...folder.pieces.values()].slice(-4);
+    if (newest.length > 0) spoil(world.random.pick(newest), folder);
+  };
+}
+
+/** Discards the whole history, as a client may do. */
+export function compact({ leaders }: World): void {
+  for (const leader of leaders) {
+    const { revision, writtenBytes } = leader.data.applied;
+    leader.propose({ compactRevision: revision, compactedBytes: writtenBytes });
+  }
 }
 
 function reboot(change: (host: Host) => Host): (context: FaultContext) => void {
@@ -154,6 +173,28 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   },
   backupsHidden: causeCondition("backupsHidden"),
   backupNow: ({ world }) => new Operator(world, "carol").backUpNow(),
+  deletionDenied: causeCondition("bucketKeepsAll", true),
+  piecesDenied: causeCondition("piecesDenied", true),
+  piecesHang: causeCondition("piecesHang", true),
+  chainCrashes: causeCondition("chainCrashes", true),
+  chainKilled({ world }) {
+    for (const chain of world.runningChains) if (world.random.chance(700)) chain.kill();
+  },
+  watchFails(context) {
+    const { world } = context;
+    causeCondition("watchFails", true)(context);
+    // With a quota the agents compact, and otherwise a client does.
+    if (world.settings.quotaBytes === undefined) world.time.after(1500, () => compact(world));
+  },
+  pieceDamaged: spoilPiece((piece) => (piece.isDamaged = true)),
+  pieceDeleted: spoilPiece(({ name }, folder) => folder.pieces.delete(name)),
+  usersChanged({ world }) {
+    for (const { data } of world.leaders) data.cluster.authRevision += 1;
+  },
+  idle({ world, later }) {
+    world.isIdle = true;
+    later(() => (world.isIdle = false));
+  },
   lightDamage: reboot((host) => host.damage("light")),
   deepDamage: reboot((host) => host.damage("deep")),
   logLost: reboot((host) => host.damage("log")),
@@ -359,8 +400,13 @@ async function operate(world: World, operator: Operator, untilMs: number): Promi
 function chooseCommand(world: World): Command {
   const { random, hosts, date } = world;
   const machines = random.chance(400) ? [random.pick(hosts)] : [];
-  if (world.shouldInject("restore", 300))
-    return { machines, time: random.pick(["latest", date - random.below(30_000)]) };
+  if (world.shouldInject("restore", 300)) {
+    const time = date - random.below(random.pick([5000, 30_000]));
+    const newest = world.clusters.at(-1)?.committed.revision ?? 1;
+    const revision = Math.max(1, newest + 2 - random.below(random.pick([10, 60])));
+    const targets: Command[] = [{ time: "latest" }, { time }, { time: "latest", revision }];
+    return { machines, ...random.pick(targets) };
+  }
   if (!world.shouldInject("from", 300)) return { machines };
   const { name, volume } = random.pick(hosts);
   return { machines, from: volume.aside.length > 0 ? `${name}/aside-0` : name };

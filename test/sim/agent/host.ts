@@ -1,6 +1,7 @@
 /** One machine with its service manager, which starts the agent again whenever it ends. Scripts and faults use the same methods. */
 
 import type { AgentState } from "#agent/rules/agent-state.ts";
+import type { PieceStatus } from "#agent/rules/backups/pieces.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import type { Supervisor } from "#agent/supervisor.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -22,6 +23,7 @@ import type { World } from "./world.ts";
  * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
  * `hangs`: it neither sends nor receives, but its ports answer, and it goes on claiming its last role.
  * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing.
+ * `watchFails`: a chain cannot connect to the member. `chainCrashes`: a chain dies before it stores its next piece.
  */
 export type Condition =
   | "lagging"
@@ -44,6 +46,11 @@ export type Condition =
   | "bucketReadOnly"
   | "bucketHangs"
   | "bucketKeepsAll"
+  | "backupIsSlow"
+  | "piecesDenied"
+  | "piecesHang"
+  | "watchFails"
+  | "chainCrashes"
   | "proxied"
   | "noReporter";
 
@@ -68,6 +75,8 @@ export class Host implements Computer {
   /** The destination in `--backup-to`. */
   backups: Backup[] | undefined;
   backupKeep: Retention;
+  /** Returns what the agent would say about continuous backup, without a call that could disturb the run. */
+  readPieceStatus: (() => PieceStatus | undefined) | undefined;
   isOn = false;
   /**
    * Set while the machine has a fault that keeps it from becoming a voter, and that is not repaired when the faults
@@ -109,6 +118,11 @@ export class Host implements Computer {
     this.backupKeep = world.settings.backupKeep;
     this.backups = { none: undefined, shared: world.bucket, local: [] }[backups];
     this.moveTo(name);
+  }
+
+  /** The backups that this machine can see, or undefined without `--backup-to`. */
+  get visibleBackups(): readonly Backup[] | undefined {
+    return this.has("backupsHidden") ? this.backups?.slice(0, 1) : this.backups;
   }
 
   has(condition: Condition): boolean {

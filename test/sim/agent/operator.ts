@@ -21,6 +21,7 @@ import { resizeToken } from "#client/signed/manage-token.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
+import { parsePrintedRevision } from "./checkers/restores-are-exact.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { Host } from "./host.ts";
@@ -94,6 +95,7 @@ export class Operator implements Computer {
             world.recoveries.set(order.id, {
               order,
               announcesLoss: output.includes("WILL BE LOST"),
+              printedRevision: parsePrintedRevision(output),
               frozen: new Map(),
               excuses: new Map(),
             });

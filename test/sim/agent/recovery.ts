@@ -21,6 +21,8 @@ export interface Recovery {
   readonly order: RecoveryOrder;
   /** Whether the text that the operator has accepted warns of a loss. */
   readonly announcesLoss: boolean;
+  /** The revision that this text promises for a backup. */
+  readonly printedRevision: number | undefined;
   /** The disks that have recorded the attempt, with their state before that. */
   readonly frozen: Map<Volume, FrozenDisk>;
   source?: { readonly cluster: Cluster; readonly last: Entry };

@@ -1,6 +1,7 @@
 /** Runs one seed: founds a cluster, injects the faults that the seed draws, and checks that the cluster heals. */
 import { Random } from "../random.ts";
 import { type SimFailure, type SimResult, toFailure } from "../run.ts";
+import { checkChains } from "./checkers/chains-continue.ts";
 import { checkHealing, findHealthProblem } from "./checkers/cluster-heals.ts";
 import { keepCheckingSafeToStop } from "./checkers/stop-is-safe.ts";
 import { keepCheckingVerdicts } from "./checkers/verdicts-are-true.ts";
@@ -62,6 +63,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
       const sinceMs = time.now;
       await checkHealing(world);
       restTicks = Math.round((time.now - sinceMs) / 1000);
+      if (world.states.counts["end: healed"] > 0) await checkChains(world);
     });
   } catch (error) {
     failure = toFailure(error);
@@ -87,7 +89,9 @@ function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: 
     replaceAfterMs: random.pick([5000, 15_000]),
     backups: random.pick(["none", "shared", "shared", "local"]),
     timeoutMs: random.pick([1000, 1000, 5000]),
-    backupIntervalMs: 20_000,
+    // A chain only needs a repair if the next regular backup is far away.
+    backupIntervalMs: random.pick([20_000, 20_000, 120_000, 3_600_000]),
+    pieceIntervalMs: random.pick([0, 200, 1000, 1000, 3000, 10_000]),
     backupKeep: random.pick(["all", 1, 3, { last: 1, hourly: 2 }]),
     quotaBytes: random.chance(300) ? 100_000 : undefined,
     rejoin: random.chance(800),

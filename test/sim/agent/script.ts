@@ -19,6 +19,7 @@ const DEFAULTS: Settings = {
   replaceAfterMs: 15_000,
   backups: "shared",
   backupIntervalMs: 3_600_000,
+  pieceIntervalMs: 10_000,
   backupKeep: "all",
   rejoin: true,
   isSpare: true,

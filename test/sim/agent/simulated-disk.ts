@@ -1,20 +1,23 @@
 /** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
 
 import type { BuildOptions, Disk } from "#agent/machine.ts";
+import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import { compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
-import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
+import type { AppliedPieces, BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { type Backup, listVisible, storeBackup } from "./backups.ts";
+import { type Backup, storeBackup } from "./backups.ts";
 import { checkSource } from "./checkers/acknowledged-is-kept.ts";
 import { checkDiscard, checkInstall, checkMoveAside } from "./checkers/data-is-kept.ts";
 import { findExcuses } from "./checkers/one-cluster-serves.ts";
+import { checkListing, checkRestored } from "./checkers/restores-are-exact.ts";
 import { checkRevision } from "./checkers/revisions-rise.ts";
 import { Cluster, createData, type Data } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
+import { applyPieces, type PieceFolder } from "./pieces.ts";
 import type { Process } from "./process.ts";
 import type { Recovery } from "./recovery.ts";
 import type { Volume } from "./volume.ts";
@@ -24,7 +27,8 @@ export class SimulatedDisk implements Disk {
   readonly #host: Host;
   readonly #volume: Volume;
   readonly #process: Process;
-  #fetched: Backup | undefined;
+  /** `last` is the state after the pieces. */
+  #fetched: (Pick<Backup, "cluster" | "last"> & { readonly backup: Backup }) | undefined;
   #source: Recovery["source"];
 
   constructor(host: Host, process: Process) {
@@ -133,20 +137,33 @@ export class SimulatedDisk implements Disk {
   async listBackups(
     origin: BackupOrigin | undefined,
     signal: AbortSignal,
+    pieces?: PieceQuery,
   ): Promise<readonly ListedBackup[] | undefined> {
     await this.#work(signal, 300);
-    return this.#findBackups(origin)
+    const backups = this.#findBackups(origin)
       ?.map(({ listed }) => listed)
       .toSorted(compareNewestFirst);
+    if (backups === undefined || pieces === undefined) return backups;
+    const folder = this.#findPieces(origin);
+    const reaching = await folder.open().addReach(backups, pieces);
+    checkListing(this.#host.world, folder, reaching, pieces);
+    return reaching;
   }
 
-  async fetchBackup(name: string, origin: BackupOrigin | undefined, signal: AbortSignal): Promise<void> {
+  async fetchBackup(
+    name: string,
+    origin: BackupOrigin | undefined,
+    signal: AbortSignal,
+    reach?: AppliedPieces,
+  ): Promise<void> {
     await this.#work(signal, 1000);
     this.#checkSpace();
     const backup = this.#findBackups(origin)?.find(({ listed }) => listed.name === name);
     if (backup === undefined) throw new EnvironmentError("backup_failed", `cannot fetch ${name}`);
     if (backup.isDamaged) throw new RefusedError("backup_damaged", `${name} is damaged`);
-    this.#fetched = backup;
+    const last =
+      reach && (await applyPieces(this.#host.world, this.#findPieces(origin), backup, reach.revision));
+    this.#fetched = { backup, cluster: backup.cluster, last: last ?? backup.last };
   }
 
   async backUpStopped(
@@ -155,7 +172,9 @@ export class SimulatedDisk implements Disk {
   ): Promise<string> {
     await this.#work(signal, 1000);
     const info = { ...committed, time: this.#process.clock().date() };
-    return storeBackup(this.#host, (change) => this.#write(change), this.#readStopped(undefined), info).name;
+    const { cluster, last } = this.#readStopped(undefined);
+    const source = { cluster, last, isOfStoppedMember: true };
+    return storeBackup(this.#host, (change) => this.#write(change), source, info).listed.name;
   }
 
   async build(
@@ -181,6 +200,8 @@ export class SimulatedDisk implements Disk {
     );
     this.#source = { cluster: from.cluster, last: from.last };
     if (cluster.recovery !== undefined) cluster.recovery.source = this.#source;
+    if (cluster.recovery !== undefined && "backup" in from)
+      checkRestored(world, cluster.recovery, from.backup, from.last);
     this.#write(
       () =>
         (this.#volume.staged = createData(
@@ -231,7 +252,12 @@ export class SimulatedDisk implements Disk {
   }
 
   #findBackups(origin: BackupOrigin | undefined): readonly Backup[] | undefined {
-    return origin === undefined ? listVisible(this.#host) : this.#host.world.bucket;
+    return origin === undefined ? this.#host.visibleBackups : this.#host.world.bucket;
+  }
+
+  #findPieces(origin: BackupOrigin | undefined): PieceFolder {
+    const { world, backups = [] } = this.#host;
+    return world.getPieces(origin === undefined ? backups : world.bucket);
   }
 
   #readStopped(folder: string | undefined): Data {

@@ -19,6 +19,8 @@ import type { EtcdMember } from "./etcd/etcd-member.ts";
 import type { Entry } from "./etcd/log.ts";
 import { Host } from "./host.ts";
 import { Network } from "./network.ts";
+import { PieceFolder } from "./pieces.ts";
+import type { Chain } from "./record-chain.ts";
 import type { Recovery } from "./recovery.ts";
 import { Service } from "./service.ts";
 
@@ -33,6 +35,8 @@ export interface Settings {
   readonly timeoutMs: number;
   readonly backups: "none" | "shared" | "local";
   readonly backupIntervalMs: number;
+  /** 0 switches continuous backup off. */
+  readonly pieceIntervalMs: number;
   readonly backupKeep: Retention;
   /** With a quota, the agents manage the space. A member writes 2,000 bytes a second, and never compacts by itself. */
   readonly quotaBytes?: number | undefined;
@@ -74,9 +78,14 @@ export class World {
   size: number;
   sizeMax: number;
   writes = 0;
+  /** While this is set, no client writes. */
+  isIdle = false;
+  hasHadWrongClock = false;
   /** The faults that may be injected now. */
   enabled: ReadonlySet<Fault> = new Set();
   readonly #end = Promise.withResolvers<void>();
+  readonly #pieces = new Map<readonly Backup[], PieceFolder>();
+  #chains: readonly Chain[] = [];
   #ids = 0x100;
   #names = 0;
 
@@ -100,6 +109,21 @@ export class World {
     return this.hosts.flatMap(({ member }) =>
       member?.isLeader && this.time.now - member.data.cluster.quorumAtMs <= TICK_MS ? member : [],
     );
+  }
+
+  get runningChains(): readonly Chain[] {
+    return this.#chains.filter(({ isRunning }) => isRunning);
+  }
+
+  addChain(chain: Chain): void {
+    this.#chains = [...this.runningChains, chain];
+  }
+
+  /** Returns the pieces that are stored beside these backups. */
+  getPieces(destination: readonly Backup[]): PieceFolder {
+    const folder = this.#pieces.get(destination) ?? new PieceFolder();
+    this.#pieces.set(destination, folder);
+    return folder;
   }
 
   /**
@@ -198,6 +222,7 @@ export class World {
 
   #tick(): void {
     for (const host of this.hosts) {
+      this.hasHadWrongClock ||= host.clockAheadMs !== 0;
       host.member?.tick();
       checkNotHeldBack(host);
       if (host.member !== undefined) checkFence(host.member);

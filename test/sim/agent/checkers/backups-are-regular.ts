@@ -1,28 +1,129 @@
 /**
- * A destination gets one backup per interval, a failed backup shows in the status, and a backup on request contains
- * every earlier write.
+ * A destination gets one backup per interval, and an extra one only to repair its chain, with growing pauses. An idle
+ * cluster stores no pieces, a failed backup shows in the status, and a backup on request contains every earlier write.
  */
 
 import type { AgentContext } from "#agent/agent-context.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { Backup } from "../backups.ts";
+import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { hasWrite } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
+import type { Piece } from "../pieces.ts";
+import type { Chain } from "../record-chain.ts";
 import type { World } from "../world.ts";
+import { listChains } from "./chains-continue.ts";
 
-export function checkBackup({ world, name }: Host, info: BackupInfo, visible: readonly Backup[]): void {
-  const own = visible.filter(({ listed }) => listed.clusterId === info.clusterId);
-  world.check(
-    own.every(({ listed }) => Math.abs(info.time - listed.time) >= world.settings.backupIntervalMs),
-    "one-per-interval",
-    `${name} repeats a backup`,
-  );
-  world.check(
-    own.length > 0 || visible.every(({ listed }) => info.generation >= listed.generation),
-    "old-cluster-stops",
-    `${name} begins to back up an old cluster after a newer one`,
-  );
+export const OBSERVE_MS = 1000;
+/** A destination is without a chain for at least this long before the first repair. */
+const REPAIR_MS = 15_000;
+/** An agent may need this many observations to notice that a chain is back. */
+const UNNOTICED_OBSERVATIONS = 15;
+/** After this long, a machine's earlier repairs no longer delay its next one. */
+const STABLE_MS = 300_000;
+const CHAIN_LIMITS = { lateMs: 60_000, pieces: 1000 };
+
+/** Checks the backups that one machine takes by itself, for as long as its member runs. */
+export class ScheduleChecker {
+  readonly #member: EtcdMember;
+  /** How many observations in a row have found a chain that the agent had no reason to doubt. */
+  #soundObservations = 0;
+  #failedCalls = 0;
+  #repairs = 0;
+  #repairedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(member: EtcdMember) {
+    this.#member = member;
+  }
+
+  /** Call this every `OBSERVE_MS`. */
+  observe(): void {
+    const { host, data } = this.#member;
+    const { lostCall, lostResponse, delayedCall } = host.world.faults.counts;
+    const failedCalls = lostCall + lostResponse + delayedCall;
+    const isSound = (chain: Chain): boolean =>
+      this.#isSound(chain) && (chain.member === this.#member || failedCalls === this.#failedCalls);
+    this.#soundObservations = listChains(host, data.cluster).some(isSound) ? this.#soundObservations + 1 : 0;
+    this.#failedCalls = failedCalls;
+  }
+
+  /** Returns whether the backup comes before its time, which is only right if a chain needs a repair. */
+  checkBackup(info: BackupInfo, visible: readonly Backup[]): boolean {
+    const { world, name } = this.#member.host;
+    const { backupIntervalMs, pieceIntervalMs } = world.settings;
+    const own = visible.filter(({ listed }) => listed.clusterId === info.clusterId);
+    world.check(
+      own.length > 0 || visible.every(({ listed }) => info.generation >= listed.generation),
+      "old-cluster-stops",
+      `${name} begins to back up an old cluster after a newer one`,
+    );
+    // A backup that is too far in the future cannot count, or one wrong clock would stop all backups.
+    const futureMs = Math.min(backupIntervalMs, CLOCK_SKEW_MAX_MS);
+    const recent = own.filter(
+      ({ listed }) => info.time - listed.time < backupIntervalMs && listed.time - info.time < futureMs,
+    );
+    if (recent.length === 0) return false;
+    world.check(pieceIntervalMs > 0, "one-per-interval", `${name} repeats a backup`);
+    world.check(
+      this.#soundObservations < UNNOTICED_OBSERVATIONS,
+      "one-per-interval",
+      `${name} repeats a backup, although its destination has a sound chain`,
+    );
+    const { now } = world.time;
+    world.check(
+      recent.every(({ storedAtMs }) => now - storedAtMs >= REPAIR_MS),
+      "repairs-slow-down",
+      `${name} repairs a chain right after a backup`,
+    );
+    if (now - this.#repairedAtMs >= STABLE_MS) this.#repairs = 0;
+    world.check(
+      now - this.#repairedAtMs >= Math.min(REPAIR_MS * 2 ** this.#repairs, backupIntervalMs),
+      "repairs-slow-down",
+      `${name} has repaired ${this.#repairs} chains, and waits only ${now - this.#repairedAtMs} ms for the next`,
+    );
+    return true;
+  }
+
+  noteRepair(): void {
+    const { world } = this.#member.host;
+    this.#repairs += 1;
+    this.#repairedAtMs = world.time.now;
+    world.states.add("chain repaired");
+  }
+
+  /** Whether the chain needs no new backup, and this machine can find that out. */
+  #isSound({ member, upload, progress, start }: Chain): boolean {
+    const { host, data } = this.#member;
+    const { world } = host;
+    const other = member.host;
+    // After a clock has been set back, the agent cannot tell how old the last progress is.
+    const lagMs = Math.abs(world.date + other.clockAheadMs - progress.completeAt);
+    const isKnown = host.volume.state.member?.members.some(
+      ({ id, peerUrls }) => id === member.id && peerUrls.includes(other.url),
+    );
+    const answers =
+      isKnown === true &&
+      member.isActive &&
+      !other.has("expired") &&
+      world.network.hasRoute(host, other, "agent");
+    return (
+      (other === host || answers) &&
+      host.visibleBackups?.some((backup) => backup === upload.backup) === true &&
+      upload.authRevisions.before === data.cluster.authRevision &&
+      lagMs <= start.intervalMs + CHAIN_LIMITS.lateMs &&
+      progress.pieces < CHAIN_LIMITS.pieces
+    );
+  }
+}
+
+/** Called before a piece is stored. */
+export function checkPiece({ name, chain, arrivals }: Piece): void {
+  const { world } = chain.member.host;
+  const hasWrites = arrivals.some(({ entries }) => entries.length > 0);
+  world.check(hasWrites, "idle-stores-nothing", `${name} holds no write`);
+  world.states.add("piece stored");
 }
 
 export function checkBackupFailure({ world, name }: Host, { getFault }: AgentContext): void {

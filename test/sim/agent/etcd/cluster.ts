@@ -13,6 +13,10 @@ export class Cluster {
   readonly first: Entry;
   /** Clients have been told of every write up to here. */
   committed: Entry;
+  /** When each revision was committed. */
+  readonly committedAtMs = new Map<number, number>();
+  /** Rises with each change of a user or a role. */
+  authRevision = 1;
   /** Undefined for a cluster that the token's founders have started. */
   recovery: Recovery | undefined;
   /** The 5 in 3.5. The oldest founder sets it, and it never rises. */

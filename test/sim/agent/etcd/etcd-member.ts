@@ -131,6 +131,7 @@ export class EtcdMember implements MemberProcess {
       quotaBytes: this.quotaBytes,
       compactRevision: applied.compactRevision,
       revision: applied.revision,
+      authRevision: cluster.authRevision,
       appliedIndex: applied.index,
       traffic: {
         receivedBytes: { ...this.#received },
@@ -181,7 +182,7 @@ export class EtcdMember implements MemberProcess {
     if (!this.isReady && this.#isRemovedByPeers()) return this.exit(0);
     this.#probeLearners();
     if (!this.isLeader) return;
-    if (!data.cluster.isFull) this.#write();
+    if (!data.cluster.isFull && !host.world.isIdle) this.#write();
     this.#replicate();
   }
 
@@ -336,6 +337,13 @@ export class EtcdMember implements MemberProcess {
     checkCommit(world, cluster, last);
     if (last.write !== cluster.committed.write) checkServing(world, cluster);
     this.data.applied = last;
+    for (
+      let entry = last;
+      entry.previous && entry.revision > cluster.committed.revision;
+      entry = entry.previous
+    )
+      if (entry.revision > entry.previous.revision)
+        cluster.committedAtMs.set(entry.previous.revision + 1, world.time.now);
     cluster.committed = last;
     if (world.time.now - cluster.quorumAtMs > NOTICEABLE_MS) cluster.quorumSinceMs = world.time.now;
     cluster.quorumAtMs = world.time.now;

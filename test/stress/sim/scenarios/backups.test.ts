@@ -225,10 +225,10 @@ describe("after a rehearsal on an isolated machine with production's secret and 
       const machines = [world.addHost().powerOn()];
       await wait(3);
       const { message } = await fail({ ...command, machines, confirmGone: () => true });
-      const [, time = ""] = /may only be a copy.*?--time (\S+Z)/.exec(message) ?? [];
+      const [, revision] = /may only be a copy.*?--revision (\d+)/.exec(message) ?? [];
       const beforeYes = ({ source }: { source: { clusterId: string } }) =>
         expect(source.clusterId).toBe(production.id);
-      await succeed({ time: Date.parse(time), machines, confirmGone: () => true, beforeYes });
+      await succeed({ ...LATEST, revision: Number(revision), machines, confirmGone: () => true, beforeYes });
     }, SETTINGS)(),
   );
 });

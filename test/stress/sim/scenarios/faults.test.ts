@@ -567,7 +567,8 @@ describe("the advice of an attempt that has ended leads to a healthy cluster", (
     "if the backup turns out to be damaged",
     scenario(
       async ({ world, wait, fail, succeed }) => {
-        await wait(60);
+        // Wait for the second backup's first piece, because until then the first backup's pieces reach further.
+        await wait(75);
         must(world.bucket[1], () => "there is no second backup").isDamaged = true;
         expect((await fail({ time: "latest" })).message).toContain("to skip that backup");
         await succeed({ time: "latest" });

@@ -1,0 +1,95 @@
+/**
+ * A restore or a recovery from a backup yields exactly the revision that its plan has printed. It includes no write after
+ * its target, and every earlier write that an intact chain holds.
+ */
+import type { PieceQuery } from "#agent/rules/agent-api.ts";
+import { getReach } from "#agent/rules/backups/pieces.ts";
+import { findBackup } from "#agent/rules/backups/restore-target.ts";
+import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import type { Backup } from "../backups.ts";
+import type { Entry } from "../etcd/log.ts";
+import type { PieceFolder } from "../pieces.ts";
+import type { Recovery } from "../recovery.ts";
+import type { World } from "../world.ts";
+
+/** Returns the revision that a plan promises, or undefined if the plan does not use a backup. */
+export function parsePrintedRevision(output: string): number | undefined {
+  const [, revision] = /Its keys will be those of revision (\d+)/.exec(output) ?? [];
+  return revision === undefined ? undefined : Number(revision);
+}
+
+/** Called for each revision that is applied to a backup. */
+export function checkNextRevision(world: World, { name }: ListedBackup, current: number, next: number): void {
+  world.check(next === current + 1, "restore-has-no-gap", `${name} gets revision ${next} after ${current}`);
+}
+
+/** Called when a cluster is built from a backup. @param last The backup's state after its pieces. */
+export function checkRestored(world: World, recovery: Recovery, backup: Backup, last: Entry): void {
+  const { order, printedRevision = 0 } = recovery;
+  const { time, revision } = order.request;
+  if (last !== backup.last)
+    world.states.add(time === undefined ? "recovered from pieces" : "restored pieces");
+  if (last !== backup.last && typeof time === "number") world.states.add("restored pieces up to a time");
+  if (last !== backup.last && revision !== undefined) world.states.add("restored pieces up to a revision");
+  const hasUnnamedWrites = backup.isOfStoppedMember && last.revision > printedRevision;
+  if (hasUnnamedWrites) world.reach("excused restore: writes under way");
+  world.check(
+    last.revision === printedRevision || hasUnnamedWrites,
+    "restore-is-as-printed",
+    `the plan has printed revision ${printedRevision}, but the cluster starts from ${last.revision}`,
+  );
+  world.check(
+    revision === undefined || printedRevision <= revision,
+    "restore-has-no-later-write",
+    `a restore to revision ${revision} includes ${printedRevision}`,
+  );
+  if (typeof time !== "number" || world.hasHadWrongClock) return;
+  const lateMs = world.date - (world.time.now - last.writtenAtMs) - time;
+  world.check(lateMs <= 0, "restore-has-no-later-write", `a restore includes a write ${lateMs} ms too late`);
+}
+
+/** Called with a listing, at the moment at which the store has made it. */
+export function checkListing(
+  world: World,
+  folder: PieceFolder,
+  listed: readonly ListedBackup[],
+  { target, readsPieces }: PieceQuery,
+): void {
+  const best = target && findBackup(listed, target);
+  if (target === undefined || best === undefined || !readsPieces) return;
+  const { revision } = getReach(best);
+  if (best.reach?.problem !== undefined) world.states.add("chain found broken");
+  const expected = findLastRevision(folder, best, target);
+  world.check(
+    revision === expected,
+    "restore-reaches-target",
+    `${best.name} reaches revision ${revision} instead of ${expected} for ${JSON.stringify(target)}`,
+  );
+  // With a wrong clock, the times do not say which of two backups is closer to a time.
+  if (target.time !== "latest" && world.hasHadWrongClock) return;
+  for (const other of listed) {
+    const isLate = other.revision > (target.revision ?? Infinity) || other.time > toLimit(target);
+    if (other.clusterId !== best.clusterId || isLate) continue;
+    const further = findLastRevision(folder, other, target);
+    world.check(
+      further <= revision,
+      "restore-reaches-target",
+      `${best.name} is chosen with revision ${revision}, but ${other.name} has ${further} for ${JSON.stringify(target)}`,
+    );
+  }
+}
+
+/** Follows the simulator's records of the intact pieces, one revision at a time. */
+function findLastRevision(folder: PieceFolder, backup: ListedBackup, target: RestoreTarget): number {
+  const intact = folder.listChain(backup).filter(({ isDamaged }) => !isDamaged);
+  const early = intact.flatMap(({ arrivals }) => arrivals).filter(({ time }) => time <= toLimit(target));
+  const revisions = new Set(early.flatMap(({ entries }) => entries.map(({ revision }) => revision)));
+  let { revision } = backup;
+  while (revision !== target.revision && revisions.has(revision + 1)) revision += 1;
+  return revision;
+}
+
+function toLimit({ time }: RestoreTarget): number {
+  return time === "latest" ? Infinity : time;
+}

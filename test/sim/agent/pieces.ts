@@ -1,0 +1,108 @@
+/**
+ * The pieces of continuous backup. The real `PieceStore` names, encrypts, lists, reads and removes them, in a destination
+ * that is kept in memory. A piece holds the numbers of the clients' writes instead of their keys.
+ */
+import type { BackupKeys } from "#agent/backup/backup-format.ts";
+import type { Destination } from "#agent/backup/destination.ts";
+import { getChainFolder, readRecords } from "#agent/backup/pieces/piece-format.ts";
+import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
+import type { ChainId } from "#agent/rules/backups/pieces.ts";
+import { must } from "#lib/assert.ts";
+import type { Backup } from "./backups.ts";
+import { checkNextRevision } from "./checkers/restores-are-exact.ts";
+import { type Entry, findEntry } from "./etcd/log.ts";
+import type { Arrival, Chain } from "./record-chain.ts";
+import type { World } from "./world.ts";
+
+const KEYS: BackupKeys = { token: "ab".repeat(32), name: "01".repeat(32), content: "02".repeat(32) };
+
+/** A stored piece, with the simulator's own record of what it holds. */
+export interface Piece {
+  readonly name: string;
+  readonly chain: Chain;
+  readonly arrivals: readonly Arrival[];
+  readonly content: Buffer;
+  isDamaged: boolean;
+}
+
+/** What a destination holds beside its full backups. */
+export class PieceFolder {
+  readonly pieces = new Map<string, Piece>();
+  /** For each cluster's ID, the highest revision that was ever stored here, in a backup or in a piece. */
+  readonly #revisions = new Map<string, number>();
+
+  getStoredRevision(clusterId: string): number {
+    return this.#revisions.get(clusterId) ?? 0;
+  }
+
+  noteStored(clusterId: string, revision: number): void {
+    this.#revisions.set(clusterId, Math.max(this.getStoredRevision(clusterId), revision));
+  }
+
+  /** Returns the pieces of one backup, in the order in which they were stored. */
+  listChain(id: ChainId): Piece[] {
+    return this.#list(getChainFolder(KEYS, id));
+  }
+
+  /** Opens the real store. A caller that writes or removes passes the function that does so. */
+  open({ put, remove }: FolderAccess = {}): PieceStore {
+    const list = (prefix: string): Piece[] => this.#list(prefix);
+    const { pieces } = this;
+    const destination: Destination = {
+      location: "s3://private",
+      async *list(prefix) {
+        // A destination may list in any order.
+        yield* list(prefix)
+          .toReversed()
+          .map(({ name, content }) => ({ name, bytes: content.length }));
+      },
+      async *get(name) {
+        const { content, isDamaged } = must(pieces.get(name), () => `there is no piece ${name}`);
+        yield isDamaged ? content.subarray(0, -1) : content;
+      },
+      async put(name, content) {
+        const chunks: Uint8Array[] = [];
+        for await (const chunk of content) chunks.push(chunk);
+        await must(put, () => "a reader stores a piece")(name, Buffer.concat(chunks));
+      },
+      remove: () => Promise.reject(new Error("a chain is only removed as a whole")),
+      removeFolder: (folder) =>
+        Promise.resolve().then(() => must(remove, () => "a reader removes a chain")(list(folder))),
+    };
+    return new PieceStore(destination, KEYS);
+  }
+
+  #list(prefix: string): Piece[] {
+    return [...this.pieces.values()].filter(({ name }) => name.startsWith(prefix));
+  }
+}
+
+interface FolderAccess {
+  readonly put?: (name: string, content: Buffer) => Promise<void>;
+  readonly remove?: (pieces: readonly Piece[]) => void;
+}
+
+/** The counterpart of `applyPieces`. Returns the backup's state after its pieces up to this revision. */
+export async function applyPieces(
+  world: World,
+  folder: PieceFolder,
+  { listed, cluster, last }: Backup,
+  wanted: number,
+): Promise<Entry> {
+  let { revision, write } = last;
+  await folder.open().read(listed, wanted, (piece) => {
+    for (const { body } of readRecords(piece)) {
+      const events: Pick<Entry, "revision" | "write">[] = JSON.parse(Buffer.from(body).toString());
+      for (const event of events) {
+        if (event.revision <= revision || event.revision > wanted) continue;
+        checkNextRevision(world, listed, revision, event.revision);
+        ({ revision, write } = event);
+      }
+    }
+  });
+  const found = findEntry(
+    cluster.committed,
+    (entry) => entry.write === write && entry.previous?.write !== write,
+  );
+  return must(found, () => `a piece holds write ${write}, which ${cluster.id} has never committed`);
+}
