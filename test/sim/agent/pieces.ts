@@ -50,12 +50,14 @@ export class PieceFolder {
     const { pieces } = this;
     const destination: Destination = {
       location: "s3://private",
+      // oxlint-disable-next-line require-await -- the interface requires an async iterable
       async *list(prefix) {
         // A destination may list in any order.
         yield* list(prefix)
           .toReversed()
           .map(({ name, content }) => ({ name, bytes: content.length }));
       },
+      // oxlint-disable-next-line require-await -- the interface requires an async iterable
       async *get(name) {
         const { content, isDamaged } = must(pieces.get(name), () => `there is no piece ${name}`);
         yield isDamaged ? content.subarray(0, -1) : content;

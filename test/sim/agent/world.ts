@@ -115,6 +115,13 @@ export class World {
     return this.#chains.filter(({ isRunning }) => isRunning);
   }
 
+  /** Returns a cluster's running chains in one destination. */
+  listChains(destination: readonly Backup[] | undefined, cluster: Cluster): readonly Chain[] {
+    return this.runningChains.filter(
+      ({ upload, member }) => upload.destination === destination && member.data.cluster === cluster,
+    );
+  }
+
   addChain(chain: Chain): void {
     this.#chains = [...this.runningChains, chain];
   }

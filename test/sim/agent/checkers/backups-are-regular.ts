@@ -14,7 +14,6 @@ import type { Host } from "../host.ts";
 import type { Piece } from "../pieces.ts";
 import type { Chain } from "../record-chain.ts";
 import type { World } from "../world.ts";
-import { listChains } from "./chains-continue.ts";
 
 export const OBSERVE_MS = 1000;
 /** A destination is without a chain for at least this long before the first repair. */
@@ -45,7 +44,8 @@ export class ScheduleChecker {
     const failedCalls = lostCall + lostResponse + delayedCall;
     const isSound = (chain: Chain): boolean =>
       this.#isSound(chain) && (chain.member === this.#member || failedCalls === this.#failedCalls);
-    this.#soundObservations = listChains(host, data.cluster).some(isSound) ? this.#soundObservations + 1 : 0;
+    const chains = host.world.listChains(host.backups, data.cluster);
+    this.#soundObservations = chains.some(isSound) ? this.#soundObservations + 1 : 0;
     this.#failedCalls = failedCalls;
   }
 

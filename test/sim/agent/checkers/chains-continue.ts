@@ -3,11 +3,8 @@
  * one running chain again, the reported lag is small, and a restore gets as close to the present as the pieces allow.
  */
 import type { PieceStatus } from "#agent/rules/backups/pieces.ts";
-import type { Cluster } from "../etcd/cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
-import type { Host } from "../host.ts";
 import { Operator } from "../operator.ts";
-import type { Chain } from "../record-chain.ts";
 import type { World } from "../world.ts";
 import { parsePrintedRevision } from "./restores-are-exact.ts";
 
@@ -35,13 +32,6 @@ export function checkLag({ host, data: { cluster } }: EtcdMember, { lagMs }: Pie
   );
 }
 
-/** Returns the running chains in this machine's destination. */
-export function listChains({ world, backups }: Host, cluster: Cluster): Chain[] {
-  return world.runningChains.filter(
-    ({ upload, member }) => upload.destination === backups && member.data.cluster === cluster,
-  );
-}
-
 /** Call this once the cluster has healed. */
 export async function checkChains(world: World): Promise<void> {
   if (world.settings.pieceIntervalMs === 0 || world.settings.backups === "none") return;
@@ -63,7 +53,7 @@ export function findChainProblem(world: World): string | undefined {
     // After a split, the other side's backups may be ahead, and the schedule then rightly does not begin.
     const hasRival = backups.some((each) => !cluster.recovery?.order.replaces.includes(each.cluster.id));
     if (hasRival && !backups.some((each) => each.cluster === cluster)) continue;
-    const [chain, ...others] = listChains(host, cluster);
+    const [chain, ...others] = world.listChains(backups, cluster);
     if (chain === undefined) return `the destination of ${name} has no chain`;
     if (others.length > 0) return `the destination of ${name} has ${others.length + 1} chains`;
     const { backup, authRevisions } = chain.upload;

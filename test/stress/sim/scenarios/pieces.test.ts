@@ -101,13 +101,14 @@ describe("a new chain starts with one new backup", () => {
 });
 
 describe("a backup on another member takes the chain over without a gap", () => {
-  async function expectHandover(script: Script, first: Chain, seconds: number): Promise<void> {
-    const { upload, member } = await awaitChain(script, seconds);
-    expect(member).not.toBe(first.member);
+  /** Waits for the only chain, restores the last revision before its backup, and returns the chain. */
+  async function awaitHandover(script: Script, seconds: number): Promise<Chain> {
+    const chain = await awaitChain(script, seconds);
     expect(script.world.bucket).toHaveLength(2);
-    const revision = must(upload.backup, () => "the chain has no backup").listed.revision - 1;
+    const revision = must(chain.upload.backup, () => "the chain has no backup").listed.revision - 1;
     await script.succeed({ ...LATEST, revision });
     expect(script.getLeader().data.cluster.recovery?.source?.last.revision).toBe(revision);
+    return chain;
   }
 
   test(
@@ -120,7 +121,7 @@ describe("a backup on another member takes the chain over without a gap", () => 
       await backUpOn(findOther(script, first));
       const taken = world.bucket.slice(1).map(({ listed }) => listed.name);
       for (const { agent } of world.hosts) await agent?.api.backUp({ taken });
-      await expectHandover(script, first, 30);
+      expect((await awaitHandover(script, 30)).member).not.toBe(first.member);
     }),
   );
 
@@ -130,7 +131,7 @@ describe("a backup on another member takes the chain over without a gap", () => 
       const first = await awaitChain(script);
       await script.wait(12);
       await backUpOn(findOther(script, first));
-      await expectHandover(script, first, 330);
+      expect((await awaitHandover(script, 330)).member).not.toBe(first.member);
     }),
   );
 });
@@ -143,7 +144,7 @@ test(
       await backUpOn(other);
       await script.wait(1);
       await script.lose(other);
-      await awaitChain(script, 360);
+      expect(script.world.bucket).toContain((await awaitChain(script, 360)).upload.backup);
     },
     { backupKeep: 1 },
   ),
