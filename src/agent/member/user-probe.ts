@@ -1,7 +1,7 @@
 /**
- * Finds out whether the cluster has enabled its users, on a release of etcd that does not confine them. etcd 3.4 has no
- * call for that, and later releases write a log entry for it. So the probe reads a key with the member's own
- * certificate, which names no user, and sees whether that is denied.
+ * Finds out whether the cluster has enabled its users, which matters for backups, and on a release of etcd that does not
+ * confine them. etcd 3.4 has no call for that, and later releases write a log entry for it. So the probe reads a key
+ * with the member's own certificate, which names no user, and sees whether that is denied.
  */
 import { findReleaseForUsers } from "../rules/etcd-releases.ts";
 import { hasLeader, type MemberStatus } from "../rules/machine-status.ts";
@@ -26,7 +26,8 @@ export class UserProbe {
   check(status: MemberStatus): true | undefined {
     // The revision is 1 until somebody adds a user, so most clusters are never asked.
     const { version = "", authRevision = 2 } = status;
-    const isOfInterest = authRevision > 1 && findReleaseForUsers(version) !== undefined;
+    const matters = this.#settings.policy.takesBackups || findReleaseForUsers(version) !== undefined;
+    const isOfInterest = authRevision > 1 && matters;
     if (isOfInterest && hasLeader(status) && performance.now() >= this.#dueAtMs) void this.#read(status);
     return this.#hasUsers || undefined;
   }

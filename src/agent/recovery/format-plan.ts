@@ -233,7 +233,7 @@ function describeLoss(
   if (origin?.keys !== undefined)
     return "Everything that this cluster holds now WILL BE LOST, including its users.";
   if (backup !== undefined)
-    return `Every write after that revision, which is ${formatAge(now - getReach(backup).time)} old, WILL BE LOST, and so will all v2 keys.`;
+    return `Every write of the ${formatAge(now - getReach(backup).time)} since then WILL BE LOST, and so will all v2 keys.`;
   const age =
     data?.contents === undefined
       ? ""

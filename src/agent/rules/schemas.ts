@@ -272,6 +272,7 @@ const REACH = defineObject<Reach>({
   lastEntry: LOG_POSITION,
   bytes: COUNT,
   isAtTarget: v.optional(v.boolean()),
+  doubt: v.optional(PROSE),
   problem: v.optional(PROSE),
 });
 

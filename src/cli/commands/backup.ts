@@ -97,7 +97,7 @@ backups they have. To ask the machines although the variable is set, add --machi
     for (const { time, reach } of backups)
       if (reach?.problem !== undefined)
         printNote(
-          `warning: the pieces of the backup of ${formatTime(time)} end early, because ${toPrintable(reach.problem)}`,
+          `warning: the pieces of the backup of ${formatTime(time)} end early, because ${toPrintable(reach.problem)}; \`quorate backup now\` begins a new chain of pieces`,
         );
     const range = findContinuousRange(backups);
     if (range !== undefined)

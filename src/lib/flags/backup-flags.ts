@@ -80,5 +80,5 @@ export const BACKUP_FLAGS = {
   ),
   "backup-interval": duration("time between full backups", "1h", 1000, WEEK_MS),
   "backup-piece-interval": pieceIntervalFlag(),
-  "backup-keep": retentionFlag("last=6,hourly=24,daily=14,weekly=9"),
+  "backup-keep": retentionFlag("last=24,hourly=24,daily=14,weekly=9"),
 };

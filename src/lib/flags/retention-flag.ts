@@ -23,7 +23,7 @@ function parseRetention(given: string): Retention {
   for (const part of given.split(",")) {
     const [, name = "", count] = /^(\w+)=(\d+)$/.exec(part.trim()) ?? [];
     if (!RULES.some((rule) => rule === name))
-      throw new Error('expected a number, "all", or rules such as last=6,hourly=24,daily=14,weekly=9');
+      throw new Error('expected a number, "all", or rules such as last=24,hourly=24,daily=14,weekly=9');
     if (counts.has(name)) throw new Error(`expected only one number for ${name}`);
     counts.set(name, Number(count));
   }

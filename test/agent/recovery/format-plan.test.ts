@@ -126,7 +126,7 @@ describe("the sentences of a plan", () => {
       "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z.",
       "Its keys will be those of revision 90 (2026-01-31T11:00:00Z).",
       "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.",
-      "Every write after that revision, which is 60 minutes old, WILL BE LOST, and so will all v2 keys.",
+      "Every write of the 60 minutes since then WILL BE LOST, and so will all v2 keys.",
       "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
       "Clients get no answer until it runs, the present state is backed up first, and each machine keeps its present data in an aside-… folder.",
     ]);
@@ -194,7 +194,7 @@ describe("a plan with pieces", () => {
     expect(showPlan(machines, TIMED).slice(0, 3)).toEqual([
       "m1 will start a new cluster for 1 member from the backup of 2026-01-31T11:00:00Z with its pieces.",
       "Its keys will be those of revision 150 (2026-01-31T11:59:30Z).",
-      "Every write after that revision, which is 31 seconds old, WILL BE LOST, and so will all v2 keys.",
+      "Every write of the 31 seconds since then WILL BE LOST, and so will all v2 keys.",
     ]);
     expect(showPlan(machines, { time: "latest", size: 1 })[2]).toContain("INCLUDES ANY MISTAKE");
     expect(showPlan(machines, { time: "latest", revision: 150, size: 1 }).join()).not.toContain("MISTAKE");

@@ -14,7 +14,8 @@ const RETRY = { minMs: 1000, maxMs: 10_000 };
 
 /** One response of the watch. */
 export interface Arrival {
-  /** By the recording machine's clock. */
+  /** When the watch had last caught up, and when these revisions arrived, by the recording machine's clock. */
+  readonly since: number;
   readonly time: number;
   /** One entry for each revision, the oldest first. */
   readonly entries: readonly Entry[];
@@ -43,6 +44,7 @@ export class Chain {
   #received: Pick<HistoryPoint, "time" | "revision">;
   #awaited: HistoryPoint | undefined;
   #reached: HistoryPoint;
+  #caughtUpAt: number;
   #isCompacted = false;
 
   constructor(
@@ -54,12 +56,13 @@ export class Chain {
     this.member = member;
     this.start = start;
     this.upload = upload;
-    this.progress = { revision: start.revision, completeAt: start.time, pieces: 0, hasOtherUsers: false };
+    this.progress = { revision: start.revision, completeAt: start.time, pieces: 0 };
     this.#process = process;
     this.#signal = signal;
     this.#onProgress = onProgress;
     this.#received = start;
     this.#reached = start;
+    this.#caughtUpAt = start.time;
   }
 
   get isRunning(): boolean {
@@ -95,6 +98,9 @@ export class Chain {
   #keepWatching(): void {
     if (!this.isRunning) return;
     this.#receive();
+    const { serves, data } = this.member;
+    if (serves && this.#received.revision >= data.cluster.committed.revision)
+      this.#caughtUpAt = this.#process.clock().date();
     this.#process.after(WATCH_MS, () => this.#keepWatching());
   }
 
@@ -111,7 +117,7 @@ export class Chain {
     if (entries.length < data.applied.revision - before) return this.kill();
     const time = Math.max(this.#process.clock().date(), this.#received.time);
     this.#received = { time, revision: data.applied.revision };
-    this.#open.push({ time, entries });
+    this.#open.push({ since: this.#caughtUpAt, time, entries });
   }
 
   #catchUp(): void {
@@ -180,7 +186,7 @@ export class Chain {
   }
 }
 
-function encodeArrival({ time, entries }: Arrival): readonly Uint8Array[] {
+function encodeArrival({ since, time, entries }: Arrival): readonly Uint8Array[] {
   const body = Buffer.from(JSON.stringify(entries.map(({ revision, write }) => ({ revision, write }))));
-  return encodeRecord({ type: "events", time, revision: entries.at(-1)?.revision ?? 0, body });
+  return encodeRecord({ type: "events", since, time, revision: entries.at(-1)?.revision ?? 0, body });
 }

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { AgentCluster } from "#test/interop/agent/agent-cluster.ts";
-import { awaitBackup } from "#test/interop/agent/await-backup.ts";
+import { awaitBackup, awaitPiece } from "#test/interop/agent/await-backup.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "#test/interop/agent/operator.ts";
 import { waitForReport } from "#test/interop/agent/under-join.ts";
-import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
@@ -164,3 +164,21 @@ test("a rehearsal with production's secret and destination leaves production's b
   expectExit(await cluster.operate("restore", "--time=latest", "--yes"), 0, /Done/);
   expect(await cluster.get(a, "key")).toBe("production");
 });
+
+test.for([
+  ["etcd 3.4", etcd34],
+  ["a node", quorateNode],
+] as const)(
+  "%s gets a new full backup when users are enabled, which raises no auth revision",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const cluster = await AgentCluster.open(lab, etcd, 1, { hasUsers: true });
+    const [founder] = await cluster.found({ name: "a" });
+    for (const command of ["user add root:secret", "role add root", "user grant-role root root"])
+      await cluster.etcdctl(founder, ...command.split(" "));
+    const a = await cluster.beginBackups(founder);
+    await cluster.etcdctl(a, "auth", "enable");
+    await a.program.waitForOutput(/(saved a backup.*){2}/s);
+    await awaitPiece(cluster.backups, await cluster.put(a, "key", "as root"));
+  },
+);

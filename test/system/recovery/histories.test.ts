@@ -217,7 +217,6 @@ test.for([
     }
     await history.read();
     await chain.awaitRevision(history.revision);
-    expect(chain.getProgress()?.hasOtherUsers).toBe(name !== "etcd 3.4");
 
     // A compaction during a break leaves a gap, which must end the chain.
     const last = history.revision;

@@ -20,14 +20,17 @@ import type { Logger } from "#lib/log/logger.ts";
 
 const CHECK_MS = 5000;
 /**
- * How long a destination must be without a chain before a backup is due. It doubles with each such backup, so that
- * chains that keep failing cannot cause a stream of backups.
+ * How long a destination must have had a fault before a backup is due. It doubles with each backup for that fault, so
+ * that chains that keep failing, or users that keep changing, cannot cause a stream of backups.
  */
 const REPAIR_MS = 15_000;
-/** The doubling starts afresh once there has been a chain for this long. */
+/** The doubling starts afresh once that fault has been absent for this long. */
 const STABLE_MS = 300_000;
 /** With this many pieces, a backup is due. A chain's listing then still takes about one request. */
 const PIECES_MAX = 1000;
+
+/** `outdated`: a chain runs, but is too long, or its backup has other users. `missing`: no chain keeps up. */
+type Fault = "outdated" | "missing";
 
 export interface KeeperOptions {
   readonly intervalMs: number;
@@ -44,8 +47,8 @@ interface Chain {
   /** Undefined until the backup has been stored. */
   backup?: ListedBackup;
   progress: ChainProgress;
-  /** The member's auth revision before the backup. */
-  readonly authRevision: number | undefined;
+  /** The member's status before the backup. */
+  readonly before: MemberStatus | undefined;
   /** Set once the chain of a newer backup runs. This chain ends when it reaches that backup's revision. */
   lastRevision?: number;
   stop: () => void;
@@ -63,9 +66,9 @@ export class ChainKeeper implements ScheduledChains {
   /** The destination has every write up to this time, according to the chains that this agent has heard of. */
   #completeAt: number | undefined;
   #problem: string | undefined;
-  #repairs = 0;
-  /** Since when the destination has had a chain, or has been without one. */
-  #state: { readonly hasChain: boolean; readonly sinceMs: number } | undefined;
+  /** The faults are counted separately, because a change of users must not delay the repair of a lost chain. */
+  readonly #repairs = { outdated: { count: 0, seenMs: 0 }, missing: { count: 0, seenMs: 0 } };
+  #fault: { readonly type: Fault; readonly sinceMs: number } | undefined;
 
   constructor(io: ChainIo, options: KeeperOptions) {
     this.#io = io;
@@ -85,17 +88,12 @@ export class ChainKeeper implements ScheduledChains {
 
   /** Runs until the clock's `sleep` rejects. @param onChange Called when `isBackupDue` has changed. */
   async run(onChange: () => void): Promise<never> {
-    const { clock, backupIntervalMs, readMember } = this.#options;
+    const { clock, readMember } = this.#options;
     for (; ; await clock.sleep(CHECK_MS)) {
       const member = await readMember();
-      const hasChain = await this.#checkChains(member);
+      const fault = await this.#checkChains(member);
       // A member that does not serve can neither judge a chain nor start one.
-      if (!isServing(member)) this.#state = undefined;
-      else if (hasChain !== this.#state?.hasChain) this.#state = { hasChain, sinceMs: clock.now() };
-      const lastedMs = clock.now() - (this.#state?.sinceMs ?? clock.now());
-      if (hasChain && lastedMs >= STABLE_MS) this.#repairs = 0;
-      const waitMs = computeBackoffMs(this.#repairs + 1, { minMs: REPAIR_MS, maxMs: backupIntervalMs });
-      const isBackupDue = !hasChain && lastedMs >= waitMs;
+      const isBackupDue = this.#noteFault(isServing(member) ? fault : undefined);
       if (isBackupDue === this.isBackupDue) continue;
       this.isBackupDue = isBackupDue;
       onChange();
@@ -106,21 +104,21 @@ export class ChainKeeper implements ScheduledChains {
     const [newest] = backups;
     const isNew = newest !== undefined && !this.#backups.some(({ name }) => name === newest.name);
     this.#backups = backups;
-    if (!isNew || this.#state?.hasChain !== false) return;
+    if (!isNew || this.#fault === undefined) return;
     // Whoever has taken that backup has probably begun a chain, so start waiting again.
-    if (this.isBackupDue) this.#repairs += 1;
+    if (this.isBackupDue) this.#repairs[this.#fault.type].count += 1;
     this.isBackupDue = false;
-    this.#state = undefined;
+    this.#fault = undefined;
   }
 
   async saveWithChain(
     info: BackupInfo,
     save: (onSnapshot: (time: number) => void) => Promise<ListedBackup>,
   ): Promise<ListedBackup> {
-    const authRevision = (await this.#options.readMember())?.authRevision;
+    const before = await this.#options.readMember();
     let chain: Chain | undefined;
     try {
-      const backup = await save((time) => (chain = this.#begin({ ...info, time }, authRevision)));
+      const backup = await save((time) => (chain = this.#begin({ ...info, time }, before)));
       if (chain !== undefined) chain.backup = backup;
       this.#noteComplete(backup.time);
       this.noteBackups([backup, ...this.#backups]);
@@ -133,12 +131,12 @@ export class ChainKeeper implements ScheduledChains {
   }
 
   /** Starts the watch before the backup is uploaded, so that neither a slow upload nor a compaction leaves a gap. */
-  #begin({ clusterId, time, revision, lastEntry }: BackupInfo, authRevision: number | undefined): Chain {
+  #begin({ clusterId, time, revision, lastEntry }: BackupInfo, before: MemberStatus | undefined): Chain {
     const { intervalMs, logger, signal } = this.#options;
     // Each chain is a process, so keep only the previous one until this one has its backup.
     for (const old of this.#chains.slice(0, -1)) old.stop();
-    const progress = { revision, completeAt: time, pieces: 0, hasOtherUsers: false };
-    const chain: Chain = { progress, authRevision, stop: () => undefined };
+    const progress = { revision, completeAt: time, pieces: 0 };
+    const chain: Chain = { progress, before, stop: () => undefined };
     this.#chains = [...this.#chains, chain];
     const forget = (): void => void (this.#chains = this.#chains.filter((each) => each !== chain));
     const onProgress = (next: ChainProgress): void => {
@@ -165,14 +163,27 @@ export class ChainKeeper implements ScheduledChains {
     return chain;
   }
 
-  /** Returns whether some machine continues a chain in this destination, and ends the chains that are superseded. */
-  async #checkChains(member: MemberStatus | undefined): Promise<boolean> {
+  /** Returns whether the fault has lasted long enough for a backup. */
+  #noteFault(type: Fault | undefined): boolean {
+    const { clock, backupIntervalMs } = this.#options;
+    const nowMs = clock.now();
+    if (type !== this.#fault?.type) this.#fault = type && { type, sinceMs: nowMs };
+    if (this.#fault === undefined) return false;
+    const repairs = this.#repairs[this.#fault.type];
+    if (nowMs - repairs.seenMs >= STABLE_MS) repairs.count = 0;
+    repairs.seenMs = nowMs;
+    const waitMs = computeBackoffMs(repairs.count + 1, { minMs: REPAIR_MS, maxMs: backupIntervalMs });
+    return nowMs - this.#fault.sinceMs >= waitMs;
+  }
+
+  /** Returns undefined if some machine continues a good chain in this destination. Ends the chains that are superseded. */
+  async #checkChains(member: MemberStatus | undefined): Promise<Fault | undefined> {
     const { askOthers, clock } = this.#options;
     for (const chain of this.#chains) this.#stopIfRetired(chain);
     const own = this.#findOwnChain();
     const isEnough = own !== undefined && !needsNewBackup(own, member);
-    if (isEnough && own.backup?.name === this.#backups[0]?.name) return true;
-    let hasChain = isEnough;
+    if (isEnough && own.backup?.name === this.#backups[0]?.name) return undefined;
+    let hasOtherChain = false;
     // Count a lag from before the question, because a silent machine delays all the responses.
     const askedAt = clock.date();
     for (const machine of await askOthers()) {
@@ -182,10 +193,11 @@ export class ChainKeeper implements ScheduledChains {
       if (backup === undefined) continue;
       this.#noteComplete(askedAt - lagMs);
       this.#retireBefore(backup);
-      // The chain of an older backup has the same old users as this machine's.
-      hasChain ||= this.#findOwnChain() === undefined;
+      hasOtherChain = true;
     }
-    return hasChain;
+    // If this machine's chain is still not superseded, any other is older, and so no better.
+    if (this.#findOwnChain() !== undefined) return isEnough ? undefined : "outdated";
+    return hasOtherChain ? undefined : "missing";
   }
 
   #noteComplete(time: number): void {
@@ -234,8 +246,9 @@ export class ChainKeeper implements ScheduledChains {
 }
 
 /** Pieces only hold keys, so a change of the users or their roles needs a new backup, as does a long chain. */
-function needsNewBackup({ progress, authRevision }: Chain, member: MemberStatus | undefined): boolean {
-  const current = member?.authRevision;
-  const hasOtherAuth = current !== undefined && authRevision !== undefined && current !== authRevision;
-  return hasOtherAuth || progress.hasOtherUsers || progress.pieces >= PIECES_MAX;
+function needsNewBackup({ progress, before }: Chain, member: MemberStatus | undefined): boolean {
+  if (progress.pieces >= PIECES_MAX) return true;
+  if (before?.authRevision === undefined || member?.authRevision === undefined) return false;
+  // Enabling users does not raise the auth revision.
+  return member.authRevision !== before.authRevision || (member.hasUsers === true && !before.hasUsers);
 }

@@ -47,7 +47,9 @@ export function parsePieceName(keys: BackupKeys, chain: ChainId, name: string): 
  */
 export interface PieceRecord {
   readonly type: (typeof RECORD_TYPES)[number];
-  /** When the response arrived, in milliseconds since 1970. 0 for a lease. */
+  /** None of its writes had been made by this time, in milliseconds since 1970. 0 for a lease. */
+  readonly since: number;
+  /** When the response arrived. 0 for a lease. */
   readonly time: number;
   /** The response's last revision. 0 for a lease. */
   readonly revision: number;
@@ -55,16 +57,17 @@ export interface PieceRecord {
 }
 
 const RECORD_TYPES = ["events", "lease"] as const;
-/** One byte for the type, eight each for the time and the revision, and four for the length of the body. */
-const HEAD_BYTES = 21;
+/** One byte for the type, eight each for the two times and the revision, and four for the length of the body. */
+const HEAD_BYTES = 29;
 
 /** Returns the head and the body separately, so that a huge body is not copied. */
-export function encodeRecord({ type, time, revision, body }: PieceRecord): readonly Uint8Array[] {
+export function encodeRecord({ type, since, time, revision, body }: PieceRecord): readonly Uint8Array[] {
   const head = Buffer.allocUnsafe(HEAD_BYTES);
   head.writeUInt8(RECORD_TYPES.indexOf(type), 0);
-  head.writeDoubleBE(time, 1);
-  head.writeDoubleBE(revision, 9);
-  head.writeUInt32BE(body.length, 17);
+  head.writeDoubleBE(since, 1);
+  head.writeDoubleBE(time, 9);
+  head.writeDoubleBE(revision, 17);
+  head.writeUInt32BE(body.length, 25);
   return [head, body];
 }
 
@@ -72,12 +75,17 @@ export function encodeRecord({ type, time, revision, body }: PieceRecord): reado
 export function* readRecords(piece: Buffer): Generator<PieceRecord> {
   for (let at = 0; at < piece.length; ) {
     const start = at + HEAD_BYTES;
-    const end = start > piece.length ? start : start + piece.readUInt32BE(at + 17);
+    const end = start > piece.length ? start : start + piece.readUInt32BE(at + 25);
     const type = RECORD_TYPES[piece.readUInt8(at)];
     if (type === undefined || end > piece.length)
       throw new RefusedError("backup_damaged", `its record at byte ${at} is unknown or cut off`);
-    const body = piece.subarray(start, end);
-    yield { type, time: piece.readDoubleBE(at + 1), revision: piece.readDoubleBE(at + 9), body };
+    yield {
+      type,
+      since: piece.readDoubleBE(at + 1),
+      time: piece.readDoubleBE(at + 9),
+      revision: piece.readDoubleBE(at + 17),
+      body: piece.subarray(start, end),
+    };
     at = end;
   }
 }

@@ -1,6 +1,5 @@
 /** The pieces of one token in one destination. */
 
-import { basename } from "node:path";
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import {
   type ChainId,
@@ -13,11 +12,18 @@ import {
   selectExpiredChains,
   startReach,
 } from "#agent/rules/backups/pieces.ts";
-import { findBackup, isAfterTarget, isWholeBackup, listBefore } from "#agent/rules/backups/restore-target.ts";
+import {
+  explainDelay,
+  findBackup,
+  isAfterTarget,
+  isWholeBackup,
+  listBefore,
+} from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
-import { parseTemporaryName } from "#lib/files/write-file.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
 import { type BackupKeys, createEncryptedFormat } from "../backup-format.ts";
 import { type BackupStoreAccess, type NamedBackup, openDestination, toBackupError } from "../backup-store.ts";
 import type { Chunks, Destination } from "../destination.ts";
@@ -39,6 +45,9 @@ const LISTED_MAX = 50_000;
 const CHAINS_MAX = { target: 4, all: 64 };
 /** How many requests run at once, and how many bytes of pieces they may fetch together. */
 const BATCH = { count: 8, bytes: 32_000_000 };
+/** Matches the last revision in any name that looks like a piece's, but not in that of an unfinished file. */
+const CLAIMED_REVISION = /\/\d[^/]*Z-r\d+-r(\d+)-[^/]*\.piece$/;
+const NAME_SHOWN_MAX = 200;
 
 /** The methods that write throw BackupError if the destination fails. Those that read say so in a reach's `problem`. */
 export class PieceStore {
@@ -79,9 +88,11 @@ export class PieceStore {
     const withReach = (): ListedBackup[] =>
       backups.map((backup) => ({ ...backup, reach: reaches.get(backup.name) }));
     if (target === undefined) return withReach();
-    // Reading a chain can only shorten its reach, so another backup may be the best one afterwards.
-    const findUnread = (): Chain | undefined =>
-      readsPieces ? unread.get(findBackup(withReach(), target)?.name ?? "") : undefined;
+    // Read the closest backup's chain first. That can only shorten its reach, so another may be the best one afterwards.
+    const findUnread = (): Chain | undefined => {
+      const names = [relevant[0], findBackup(withReach(), target)].map((backup) => backup?.name ?? "");
+      return readsPieces ? names.map((name) => unread.get(name)).find(Boolean) : undefined;
+    };
     for (let chain = findUnread(); chain !== undefined; chain = findUnread()) {
       unread.delete(chain.backup.name);
       reaches.set(chain.backup.name, await this.#readChain(chain, target, () => undefined));
@@ -136,24 +147,26 @@ export class PieceStore {
     const { previous } = this.#keys;
     const isPrevious = previous !== undefined && createEncryptedFormat(previous).parse(backup.name);
     const keys = isPrevious ? previous : this.#keys;
-    const folder = getChainFolder(keys, backup);
     const listed: ListedPiece[] = [];
+    const foreign: string[] = [];
     let problem: string | undefined;
-    let count = 0;
     try {
-      for await (const { name, bytes } of this.#destination.list(folder)) {
-        count += 1;
-        if (count > LISTED_MAX) throw new Error(`one backup has more than ${LISTED_MAX} of them`);
+      for await (const { name, bytes } of this.#destination.list(getChainFolder(keys, backup))) {
+        if (listed.length + foreign.length === LISTED_MAX)
+          throw new Error(`one backup has more than ${LISTED_MAX} of them`);
         const piece = parsePieceName(keys, backup, name);
-        if (piece !== undefined)
-          listed.push({ ...piece, name, bytes: Number.isSafeInteger(bytes) ? Math.max(0, bytes) : 0 });
-        else if (name.endsWith(".piece") && parseTemporaryName(basename(name)) === undefined)
-          problem = `a piece in ${folder} was renamed, or belongs to another backup`;
+        if (piece === undefined) foreign.push(name);
+        else listed.push({ ...piece, name, bytes: Number.isSafeInteger(bytes) ? Math.max(0, bytes) : 0 });
       }
     } catch (error) {
       problem = this.#explain("list the pieces", error);
     }
     const { pieces, reach } = followChain(backup, listed);
+    // A stray copy of a piece does no harm, so only mention a file that claims to continue the chain.
+    const stray = foreign.find((name) => Number(CLAIMED_REVISION.exec(name)?.[1]) > reach.revision);
+    problem ??=
+      stray &&
+      `piece ${toPrintable(truncate(stray, NAME_SHOWN_MAX))} was renamed, or belongs to another backup`;
     return { backup, keys, pieces, reach: { ...reach, problem: reach.problem ?? problem } };
   }
 
@@ -222,15 +235,18 @@ function selectClosest(backups: readonly ListedBackup[], target: RestoreTarget):
 /** Adds the part of a piece that comes before the target. */
 function stopAtTarget(before: Reach, piece: Buffer, target: RestoreTarget): Reach {
   let point = before;
+  let doubt: string | undefined;
   for (const record of readRecords(piece)) {
     if (record.type !== "events" || record.revision <= point.revision) continue;
     const isLate = isAfterTarget(record, target);
     // A record can hold several revisions, which have all arrived at the same time.
     const revision = isLate ? (target.revision ?? point.revision) : record.revision;
     if (revision > point.revision) point = { ...point, revision, time: record.time };
-    if (isLate) break;
+    if (!isLate) continue;
+    doubt = explainDelay(record, target);
+    break;
   }
-  return { ...extendReach(before, { ...point, bytes: piece.length }), isAtTarget: true };
+  return { ...extendReach(before, { ...point, bytes: piece.length }), isAtTarget: true, doubt };
 }
 
 /** Yields the results in order, while it works on a few items at once. */

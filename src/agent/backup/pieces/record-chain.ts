@@ -11,7 +11,6 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { encodeLease, newLease } from "#wire/proto/gen/lease.ts";
 import {
-  Auth,
   decodeWatchResponse,
   Lease,
   Maintenance,
@@ -37,11 +36,15 @@ const PIECE_BYTES = { full: 8 * 1024 * 1024, max: 64 * 1024 * 1024 };
 /** Roughly the memory that a response needs beside its own bytes. */
 const RESPONSE_OVERHEAD_BYTES = 300;
 const POLL_MS = 100;
+/** How often to check that the watch keeps up. */
+const CHECK_MS = 1000;
 const CALL_TIMEOUT_MS = 2000;
 const RECONNECT_MS = 500;
 const RETRY = { minMs: 1000, maxMs: 10_000 };
 /** How many leases are looked up at once. */
 const LOOKUPS_MAX = 8;
+/** For a lease whose lookup has failed. An operator can revoke a lease that lasts too long, but not get its keys back. */
+const UNANSWERED_TTL_SECONDS = 3600;
 
 /** Leaves the responses encoded, because that is how they are stored. */
 const RAW_WATCH = { ...Watch.Watch, decodeResponse: (bytes: Uint8Array) => bytes };
@@ -56,7 +59,7 @@ export interface RecorderIo {
 /** The events that have not been stored yet. */
 interface OpenPiece {
   readonly records: Uint8Array[];
-  /** The record of each lease that the events name, which is empty if the lease's TTL is unknown. */
+  /** The record of each lease that the events name, which is empty if the lease has ended. */
   readonly leases: Map<bigint, Promise<readonly Uint8Array[]>>;
   bytes: number;
 }
@@ -71,10 +74,8 @@ export class ChainRecorder {
   #open = openPiece();
   /** The last revision that has arrived, and when it did. */
   #received: Pick<HistoryPoint, "time" | "revision">;
-  /** A state of the cluster that the watch has yet to reach, and the last one that it has reached. */
-  #awaited: HistoryPoint | undefined;
+  /** The last state of the cluster that the watch is known to have reached. */
   #reached: HistoryPoint;
-  #hadUsers: boolean | undefined;
   #progress: ChainProgress;
   /** Why the watch has ended. */
   #end: { readonly error: unknown } | undefined;
@@ -84,7 +85,7 @@ export class ChainRecorder {
     this.#start = start;
     this.#received = start;
     this.#reached = start;
-    this.#progress = { revision: start.revision, completeAt: start.time, pieces: 0, hasOtherUsers: false };
+    this.#progress = { revision: start.revision, completeAt: start.time, pieces: 0 };
   }
 
   /**
@@ -92,13 +93,14 @@ export class ChainRecorder {
    * @throws BackupError
    */
   async run(): Promise<never> {
-    this.#keepWatching().catch((error: unknown) => (this.#end = { error }));
+    Promise.all([this.#keepWatching(), this.#keepChecking()]).catch(
+      (error: unknown) => (this.#end = { error }),
+    );
     const { intervalMs } = this.#start;
     for (let dueMs = performance.now() + intervalMs; ; ) {
       while (performance.now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
         await sleep(Math.min(POLL_MS, dueMs - performance.now()));
       dueMs = performance.now() + intervalMs;
-      await this.#catchUp();
       const end = this.#end;
       await this.#storePiece();
       if (end !== undefined) throw end.error;
@@ -126,8 +128,8 @@ export class ChainRecorder {
   }
 
   async #watch(member: MemberConnection): Promise<void> {
-    // This is also the ordinary call that logs in, which a stream does not do by itself.
-    await this.#readHead(member);
+    // A stream does not log in by itself, so make an ordinary call first.
+    await readClusterHead(member);
     const stream = await member.stream(RAW_WATCH, new AbortController().signal);
     // Start at a revision that we already have. Older releases of etcd accept a watch at the compacted revision, and
     // then silently leave out its deletions.
@@ -155,7 +157,8 @@ export class ChainRecorder {
     // If the clock is set back, keep the later time, so that a restore never takes a write for older than it is.
     const time = Math.max(Date.now(), this.#received.time);
     this.#received = { time, revision };
-    this.#open.records.push(...encodeRecord({ type: "events", time, revision, body: response }));
+    const since = this.#reached.time;
+    this.#open.records.push(...encodeRecord({ type: "events", since, time, revision, body: response }));
     this.#open.bytes += response.length + RESPONSE_OVERHEAD_BYTES;
   }
 
@@ -163,47 +166,48 @@ export class ChainRecorder {
   #lookUpLease(id: bigint): void {
     const { leases } = this.#open;
     if (leases.has(id)) return;
-    const lookUp = async (): Promise<readonly Uint8Array[]> => {
-      const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
-      const ttl = (await call?.catch(() => undefined))?.grantedTtl ?? 0;
-      if (ttl <= 0) return [];
-      return encodeRecord({ type: "lease", time: 0, revision: 0, body: encodeLease(newLease({ id, ttl })) });
-    };
     const previous = this.#lookups.length === LOOKUPS_MAX ? this.#lookups.shift() : undefined;
-    const record = Promise.resolve(previous).then(lookUp);
-    this.#lookups.push(record);
-    leases.set(id, record);
+    const lookup = Promise.resolve(previous).then(() => this.#readLease(id));
+    this.#lookups.push(lookup);
+    leases.set(id, lookup);
+  }
+
+  /** Returns the lease's record, which is empty if the lease has ended. */
+  async #readLease(id: bigint): Promise<readonly Uint8Array[]> {
+    const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
+    const ttl = (await call?.catch(() => undefined))?.grantedTtl ?? UNANSWERED_TTL_SECONDS;
+    if (ttl <= 0) return [];
+    const body = encodeLease(newLease({ id, ttl }));
+    return encodeRecord({ type: "lease", since: 0, time: 0, revision: 0, body });
   }
 
   /**
-   * Reads the cluster's present state, and briefly waits for the watch to get there. Silence alone would not show
-   * whether the cluster is idle or the watch is stuck.
+   * Keeps reading the cluster's revision, and waiting for the watch to get there. Silence alone would not show whether
+   * the cluster is idle or the watch is stuck.
    */
-  async #catchUp(): Promise<void> {
-    try {
-      this.#awaited ??= this.#member && (await this.#readHead(this.#member));
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      this.#report({ problem: `cannot read the member's revision: ${error.message}` });
+  async #keepChecking(): Promise<void> {
+    for (; this.#end === undefined; await sleep(CHECK_MS)) {
+      const head = await this.#readHead();
+      if (head === undefined) continue;
+      while (this.#received.revision < head.revision && this.#end === undefined) await sleep(POLL_MS);
+      if (this.#received.revision >= head.revision) this.#reached = head;
     }
-    const awaited = this.#awaited;
-    if (awaited === undefined) return;
-    for (const untilMs = getDeadline(); this.#received.revision < awaited.revision; await sleep(POLL_MS / 10))
-      if (performance.now() > untilMs || this.#end !== undefined) return;
-    this.#reached = awaited;
-    this.#awaited = undefined;
   }
 
   /** Reads the log index before the revision, so that the revision includes every write up to that index. */
-  async #readHead(member: MemberConnection): Promise<HistoryPoint> {
-    const time = Date.now();
-    const { raftAppliedIndex: index } = await member.call(Maintenance.Status, {}, getDeadline());
-    const { revision, term } = await readClusterHead(member);
-    // Enabling users does not raise the auth revision, which the agent watches. etcd 3.4 lacks this call.
-    const auth = await member.call(Auth.AuthStatus, {}, getDeadline()).catch(() => undefined);
-    this.#hadUsers ??= auth?.enabled;
-    if (auth !== undefined && auth.enabled !== this.#hadUsers) this.#report({ hasOtherUsers: true });
-    return { time, revision, lastEntry: { term, index } };
+  async #readHead(): Promise<HistoryPoint | undefined> {
+    const member = this.#member;
+    if (member === undefined) return undefined;
+    try {
+      const time = Date.now();
+      const { raftAppliedIndex: index } = await member.call(Maintenance.Status, {}, getDeadline());
+      const { revision, term } = await readClusterHead(member);
+      return { time, revision, lastEntry: { term, index } };
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      this.#report({ problem: `cannot read the member's revision: ${error.message}` });
+      return undefined;
+    }
   }
 
   /** Stores the open piece, unless it is empty, and retries until that succeeds. */

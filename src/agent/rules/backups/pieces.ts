@@ -34,6 +34,8 @@ export interface Reach extends HistoryPoint {
   readonly bytes: number;
   /** Set if the next revision exists, but is later than the one that was asked for. */
   readonly isAtTarget?: boolean | undefined;
+  /** Set if that next revision has arrived late, so that it may have been written before the target after all. */
+  readonly doubt?: string | undefined;
   /** Why the chain cannot be followed any further, although it goes on. */
   readonly problem?: string | undefined;
 }
@@ -91,8 +93,6 @@ export interface ChainProgress {
   /** Every write up to this time has been stored. */
   readonly completeAt: number;
   readonly pieces: number;
-  /** Whether users have been enabled or disabled since the backup. */
-  readonly hasOtherUsers: boolean;
   /** The last failure, until the chain advances again. */
   readonly problem?: string | undefined;
 }

@@ -1,5 +1,5 @@
 /** Chooses the backup for the moment or the revision that an operator asks for, and says how close it gets. Pure. */
-import { RefusedError } from "#lib/errors.ts";
+import { type Problem, RefusedError } from "#lib/errors.ts";
 import { comparePositions } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import {
@@ -18,6 +18,22 @@ export function isAfterTarget(
 ): boolean {
   if (target.revision !== undefined) return point.revision > target.revision;
   return target.time !== "latest" && point.time > target.time;
+}
+
+/** A watch that keeps up is checked every second, so a longer span means that it was held up. */
+export const DELAY_NOTICE_MS = 3000;
+
+/**
+ * Says if writes that have arrived after the target may have been made well before it.
+ * @param next The first of those writes. They were made between `since` and `time`.
+ */
+export function explainDelay(
+  next: { readonly since: number; readonly time: number },
+  { time }: RestoreTarget,
+): string | undefined {
+  if (time === "latest" || next.since >= time - DELAY_NOTICE_MS) return undefined;
+  const span = `from ${formatTime(next.since)} to ${formatTime(next.time)}`;
+  return `the recording of the pieces was held up ${span}, so writes from before your time may be left out; to include them, give a --revision`;
 }
 
 /** Whether the target is the time of the backup itself, which then needs no piece. @param backup From `listBefore`. */
@@ -49,15 +65,24 @@ export function findBackup<T extends ListedBackup>(
   backups: readonly T[],
   target: RestoreTarget,
 ): T | undefined {
-  const [closest, ...others] = listBefore(backups, target);
-  if (closest === undefined) return undefined;
-  if (isWholeBackup(closest, target)) return closest;
-  const earlier = others.filter(
-    ({ clusterId, revision }) => clusterId === closest.clusterId && revision <= closest.revision,
+  const early = listBefore(backups, target);
+  const [closest] = early;
+  if (closest === undefined || isWholeBackup(closest, target)) return closest;
+  const own = early.filter(({ clusterId }) => clusterId === closest.clusterId);
+  // Machines with different clocks disagree about the revision at a time. Believe the lowest, which has no later write.
+  const exact = own.filter(({ reach }) => reach?.isAtTarget === true && reach.doubt === undefined);
+  const [lowest] = exact.toSorted((a, b) => getReach(a).revision - getReach(b).revision);
+  const limit = Math.min(
+    lowest?.reach?.revision ?? Number.POSITIVE_INFINITY,
+    target.revision ?? Number.POSITIVE_INFINITY,
   );
-  const getRevision = (backup: T): number =>
-    Math.min(getReach(backup).revision, target.revision ?? Number.POSITIVE_INFINITY);
-  return [closest, ...earlier].toSorted((a, b) => getRevision(b) - getRevision(a))[0];
+  const getRevision = (backup: T): number => Math.min(getReach(backup).revision, limit);
+  const usable = own.filter(
+    (backup) =>
+      backup === lowest ||
+      (backup.revision <= closest.revision && (lowest === undefined || getReach(backup).revision <= limit)),
+  );
+  return usable.toSorted((a, b) => getRevision(b) - getRevision(a))[0];
 }
 
 /** Returns undefined if a restore of the backup needs no piece. */
@@ -104,19 +129,45 @@ export function explainShortfall(
   revisions: readonly number[] = [],
 ): string | undefined {
   const { revision } = getReach(backup);
-  const { isAtTarget, problem } = backup.reach ?? {};
-  if (isAtTarget || isWholeBackup(backup, target) || revision === target.revision) return undefined;
+  const { isAtTarget, doubt, problem } = backup.reach ?? {};
+  if (isAtTarget || isWholeBackup(backup, target) || revision === target.revision) return doubt;
   const limit = `the backups only reach ${describeReach(backup)}`;
   if (problem !== undefined) return `${limit}, because ${problem}`;
   if (target.revision !== undefined) return `${limit}, not revision ${target.revision}`;
   const [next] = listed
-    .filter((each) => each.clusterId === backup.clusterId && each.time > backup.time)
-    .filter((each) => isAfterTarget(each, target))
-    .toSorted((a, b) => a.time - b.time);
+    .filter(
+      (each) =>
+        each.generation >= backup.generation && each.time > backup.time && isAfterTarget(each, target),
+    )
+    .toSorted(
+      (a, b) =>
+        Number(a.clusterId !== backup.clusterId) - Number(b.clusterId !== backup.clusterId) ||
+        a.time - b.time,
+    );
+  if (next !== undefined && next.clusterId !== backup.clusterId)
+    return `${limit}; the next backup is from after a restore or a recovery, so by your time this state may have been replaced`;
   const known = next?.revision ?? Math.max(0, ...revisions);
   if (known <= revision) return undefined;
   const when = next === undefined ? "has" : `had by ${formatTime(next.time)}`;
   return `${limit}, while the cluster ${when} reached revision ${known}`;
+}
+
+/**
+ * Returns an obstacle if the operator has named a revision that the backup does not reach. Unlike a time, a revision is
+ * exact, and one digit too many would otherwise restore the latest state.
+ * @param flag The command's flag for a time.
+ */
+export function explainMissedRevision(
+  backup: ListedBackup,
+  target: RestoreTarget,
+  flag: string,
+): Problem | undefined {
+  const problem = target.revision === undefined ? undefined : explainShortfall(backup, [], target);
+  if (problem === undefined) return undefined;
+  return {
+    problem,
+    advice: `check the revision against \`quorate backup list\`, or use ${formatTarget(toExactTarget(backup), flag)}`,
+  };
 }
 
 /**
@@ -171,6 +222,9 @@ export function chooseListed(
     const { problem, advice } = explainTooEarly(listed, target, flag);
     throw new RefusedError("backup_missing", `${location} has ${problem}`, { advice });
   }
+  const missed = explainMissedRevision(best, target, flag);
+  if (missed !== undefined)
+    throw new RefusedError("backup_missing", missed.problem, { advice: missed.advice });
   const last = findOriginal(best, listed);
   if (last === undefined) return best;
   const originals = listed.filter(({ clusterId }) => clusterId === last.clusterId);

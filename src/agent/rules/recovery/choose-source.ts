@@ -1,7 +1,13 @@
 /** Chooses the data from which the new cluster starts. Pure. */
 import type { Problem } from "#lib/errors.ts";
 import { findOriginal, MAY_BE_COPY } from "../backups/backup-info.ts";
-import { explainTooEarly, findBackup, isNamed, toExactTarget } from "../backups/restore-target.ts";
+import {
+  explainMissedRevision,
+  explainTooEarly,
+  findBackup,
+  isNamed,
+  toExactTarget,
+} from "../backups/restore-target.ts";
 import { listAgentAddresses } from "../contact.ts";
 import { comparePositions, hasLostWrites, isReplaced } from "../lineage.ts";
 import { hasLeader } from "../machine-status.ts";
@@ -184,6 +190,9 @@ function chooseBackup(
     const { problem, advice, oldest } = explainTooEarly(backups, target, "--time");
     return { type: "no-source", problem: `there is ${problem}`, advice, commands: [oldest] };
   }
+  const missed = best.backup && explainMissedRevision(best.backup, target, "--time");
+  if (missed !== undefined && best.backup !== undefined)
+    return { type: "no-source", ...missed, commands: [toExactTarget(best.backup)] };
   const originals = listOriginals(best, sources, options);
   const original = pickBackup(target, originals, machines) ?? pickBackup(LATEST, originals, machines);
   if (original === undefined) return { type: "source", source: best };

@@ -28,6 +28,7 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
     ...toRecord(5, putEvent("c", 4), deleteEvent("a", 4), putEvent("d", 5, { lease: 8n })),
     ...encodeRecord({
       type: "lease",
+      since: 0,
       time: 0,
       revision: 0,
       body: encodeLease(newLease({ id: -7n, ttl: 900 })),

@@ -1,11 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { explainShortfall, findBackup } from "#agent/rules/backups/restore-target.ts";
+import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
+import { chooseListed, explainShortfall, findBackup } from "#agent/rules/backups/restore-target.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { must } from "#lib/assert.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { MemoryDestination } from "../memory-destination.ts";
-import { getArrival, KEYS, putEvent, START, StoredChains, toRecord } from "./stored-chain.ts";
+import { encodeEvents, getArrival, KEYS, putEvent, START, StoredChains, toRecord } from "./stored-chain.ts";
 
 const LATEST = { time: "latest" } as const;
 const DAY_MS = 86_400_000;
@@ -179,6 +180,66 @@ test("a moment between the end of a chain and the next backup is out of reach, u
     /revision 40 .*not revision 50$/,
   );
   expect((await plan(idle.stored, target)).shortfall).toBeUndefined();
+});
+
+test("a time within a span in which the recording was held up is doubtful, but a revision is not", async () => {
+  const { stored, backup } = await storeChain();
+  const late = {
+    since: getArrival(40),
+    time: getArrival(60),
+    revision: 41,
+    body: encodeEvents(putEvent("a", 41)),
+  };
+  await stored.pieces.add(
+    backup,
+    { ...backup, ...late, firstRevision: 41 },
+    encodeRecord({ type: "events", ...late }),
+  );
+  expect(await plan(stored, { time: getArrival(50) })).toMatchObject({
+    revision: 40,
+    shortfall: expect.stringContaining("held up from 2026-01-31T08:00:40Z to 2026-01-31T08:01:00Z"),
+  });
+  for (const target of [{ time: getArrival(42) }, { ...LATEST, revision: 40 }])
+    expect(await plan(stored, target)).toMatchObject({ revision: 40, shortfall: undefined });
+});
+
+test("if two machines' chains disagree about a time, the one without a later write wins", async () => {
+  const [right, slow] = await Promise.all([storeChain(), storeChain()]);
+  const query = { target: { time: getArrival(25) }, readsPieces: true };
+  const [exact] = await right.stored.pieces.addReach([right.backup], query);
+  const [ahead] = await slow.stored.pieces.addReach([slow.backup], {
+    ...query,
+    target: { time: getArrival(35) },
+  });
+  const both = [
+    { ...slow.backup, ...ahead, time: getArrival(11) },
+    { ...right.backup, ...exact },
+  ];
+  for (const listed of [both, both.toReversed()])
+    expect(findBackup(listed, query.target)?.reach?.revision).toBe(25);
+});
+
+test("a time after a cluster's last backup is doubtful if a restore has followed", async () => {
+  const { stored } = await storeChain();
+  await stored.addBackup(2e12, { clusterId: "c2", generation: 2, time: getArrival(90) });
+  expect((await plan(stored, { time: getArrival(70) })).shortfall).toContain(
+    "this state may have been replaced",
+  );
+});
+
+test("a revision that the backups do not reach is rejected, with one that works", async () => {
+  const { stored, backup } = await storeChain();
+  const target = { ...LATEST, revision: 400 };
+  const listed = await stored.pieces.addReach([backup], { target });
+  expect(() => chooseListed(listed, target, "here", "--time")).toThrow(
+    /not revision 400; .*use --revision 40$/,
+  );
+});
+
+test("a stray copy of a piece is ignored", async () => {
+  const { stored, files, findPiece } = await storeChain();
+  files.set(findPiece("-r31-").replace(".piece", " (1).piece"), Buffer.of());
+  expect(await plan(stored, LATEST)).toMatchObject({ revision: 40, shortfall: undefined });
 });
 
 test("the pieces of the previous secret are read, and are deleted on request", async () => {

@@ -1,4 +1,5 @@
 /** The recorder against a scripted member. test/system/recovery/histories.test.ts uses real ones. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
@@ -56,14 +57,17 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
 }
 
 test("an idle cluster gets no piece, but its backup is known to be complete", async () => {
-  const { seen, ended } = record([() => vi.waitUntil(() => seen.progress.length > 2), COMPACTED]);
+  const { seen, ended } = record([
+    () => vi.waitUntil(() => (seen.progress.at(-1)?.completeAt ?? 0) > START, 10_000),
+    COMPACTED,
+  ]);
   await expect(ended).rejects.toThrow("the changes after revision 10 have been compacted");
   expect(seen.pieces).toEqual([]);
   expect(seen.progress.at(-1)?.completeAt).toBeGreaterThan(START);
 });
 
 test("a silent watch does not count as complete while the cluster has a later revision", async () => {
-  const { seen, ended } = record([() => vi.waitUntil(() => seen.progress.length > 0, 10_000), COMPACTED]);
+  const { seen, ended } = record([() => sleep(1500), COMPACTED]);
   seen.head = 11;
   await expect(ended).rejects.toThrow("compacted");
   expect(seen.progress.at(-1)?.completeAt).toBe(START);

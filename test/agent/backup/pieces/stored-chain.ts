@@ -36,6 +36,7 @@ export function encodeEvents(...events: readonly Event[]): Uint8Array {
 export function toRecord(revision: number, ...events: readonly Event[]): readonly Uint8Array[] {
   return encodeRecord({
     type: "events",
+    since: getArrival(revision - 1),
     time: getArrival(revision),
     revision,
     body: encodeEvents(...events),

@@ -30,8 +30,12 @@ export class ScheduleChecker {
   /** How many observations in a row have found a chain that the agent had no reason to doubt. */
   #soundObservations = 0;
   #failedCalls = 0;
-  #repairs = 0;
-  #repairedAtMs = Number.NEGATIVE_INFINITY;
+  /** Replacing an outdated chain and replacing a lost one slow down separately. */
+  readonly #repairs = {
+    outdated: { count: 0, atMs: Number.NEGATIVE_INFINITY },
+    missing: { count: 0, atMs: Number.NEGATIVE_INFINITY },
+  };
+  #fault: "outdated" | "missing" = "missing";
 
   constructor(member: EtcdMember) {
     this.#member = member;
@@ -77,19 +81,26 @@ export class ScheduleChecker {
       "repairs-slow-down",
       `${name} repairs a chain right after a backup`,
     );
-    if (now - this.#repairedAtMs >= STABLE_MS) this.#repairs = 0;
+    const date = world.date + this.#member.host.clockAheadMs;
+    const keepsUp = ({ member, progress }: Chain): boolean =>
+      member === this.#member &&
+      Math.abs(date - progress.completeAt) <= pieceIntervalMs + CHAIN_LIMITS.lateMs;
+    this.#fault = world.runningChains.some(keepsUp) ? "outdated" : "missing";
+    const repairs = this.#repairs[this.#fault];
+    if (now - repairs.atMs >= STABLE_MS) repairs.count = 0;
     world.check(
-      now - this.#repairedAtMs >= Math.min(REPAIR_MS * 2 ** this.#repairs, backupIntervalMs),
+      now - repairs.atMs >= Math.min(REPAIR_MS * 2 ** repairs.count, backupIntervalMs),
       "repairs-slow-down",
-      `${name} has repaired ${this.#repairs} chains, and waits only ${now - this.#repairedAtMs} ms for the next`,
+      `${name} has repaired ${repairs.count} ${this.#fault} chains, and waits only ${now - repairs.atMs} ms for the next`,
     );
     return true;
   }
 
   noteRepair(): void {
     const { world } = this.#member.host;
-    this.#repairs += 1;
-    this.#repairedAtMs = world.time.now;
+    const repairs = this.#repairs[this.#fault];
+    repairs.count += 1;
+    repairs.atMs = world.time.now;
     world.states.add("chain repaired");
   }
 

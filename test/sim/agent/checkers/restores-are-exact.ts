@@ -4,7 +4,7 @@
  */
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
-import { findBackup } from "#agent/rules/backups/restore-target.ts";
+import { DELAY_NOTICE_MS, findBackup } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import type { Backup } from "../backups.ts";
@@ -60,7 +60,8 @@ export function checkListing(
   if (target === undefined || best === undefined || !readsPieces) return;
   const { revision } = getReach(best);
   if (best.reach?.problem !== undefined) world.states.add("chain found broken");
-  const expected = findLastRevision(folder, best, target);
+  // A backup's own time selects exactly that backup, although its first piece may begin within the same second.
+  const expected = target.time === best.time ? best.revision : findLastRevision(folder, best, target);
   world.check(
     revision === expected,
     "restore-reaches-target",
@@ -68,10 +69,12 @@ export function checkListing(
   );
   // With a wrong clock, the times do not say which of two backups is closer to a time.
   if (target.time !== "latest" && world.hasHadWrongClock) return;
+  // Two chains can disagree about a time, and the lower revision then wins, unless its watch was held up for longer.
+  const certain = target.time === "latest" ? target : { time: target.time - DELAY_NOTICE_MS };
   for (const other of listed) {
-    const isLate = other.revision > (target.revision ?? Infinity) || other.time > toLimit(target);
+    const isLate = other.revision > (target.revision ?? Infinity) || other.time > toLimit(certain);
     if (other.clusterId !== best.clusterId || isLate) continue;
-    const further = findLastRevision(folder, other, target);
+    const further = findLastRevision(folder, other, certain);
     world.check(
       further <= revision,
       "restore-reaches-target",

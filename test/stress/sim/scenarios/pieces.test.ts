@@ -69,6 +69,18 @@ describe("a new chain starts with one new backup", () => {
   );
 
   test(
+    "just as soon if the chain dies after several changes of the users",
+    scenario(async (script, cluster) => {
+      for (let change = 0; change < 3; change++) {
+        await awaitChain(script, 120);
+        cluster.authRevision += 1;
+      }
+      (await awaitChain(script, 120)).kill();
+      await awaitChain(script, 30);
+    }),
+  );
+
+  test(
     "if a compaction leaves a gap",
     scenario(async (script) => {
       const { world, m1, wait } = script;
