@@ -61,7 +61,13 @@ async function measureLoss(lab: Lab, kind: EtcdBinaries): Promise<void> {
   const hosts = [await fleet.boot(kind, "5m")];
   await fleet.awaitAnnouncements(hosts);
   const gone = founders.map(({ name }) => name).join(",");
-  const { code, output } = await fleet.operate("recover", "--yes", `--gone=${gone}`, "--size=1");
+  const { code, output } = await fleet.run(
+    "recover",
+    `--join-url=${fleet.url}`,
+    "--yes",
+    `--gone=${gone}`,
+    "--size=1",
+  );
   strictEqual(code, 0, output);
   const { writes } = recorder;
   const lost = await recorder.findMissingWrites(hosts);
