@@ -1,6 +1,6 @@
 /**
- * The jobs that store, list, download and remove backups and their pieces. Those that read never write to the location, because it may
- * be another cluster's.
+ * The jobs that store, list, download and remove backups and their pieces. Those that read never write to the location,
+ * because it may be another cluster's.
  */
 
 import { rmSync } from "node:fs";

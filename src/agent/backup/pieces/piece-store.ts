@@ -40,7 +40,7 @@ import {
 const LISTED_MAX = 50_000;
 /**
  * How many chains to list, because each costs a request. For a target, only the chains of the closest backups can reach
- * it. A full list has more than the default retention keeps.
+ * it. With the default retention, a full list has all that have not expired.
  */
 const CHAINS_MAX = { target: 4, all: 64 };
 /** How many requests run at once, and how many bytes of pieces they may fetch together. */
