@@ -51,6 +51,7 @@ it("prints a healthy cluster's table and its page, without the secret and withou
     `infra1|${address}|leader|healthy|3.5.21|20 kB|0`,
     "",
     "Cluster c1 is healthy.",
+    "Continuous backup: complete up to 0 seconds ago",
     "Next upgrade: Every member needs etcd 3.5.26 or later before 3.6.",
     `Page: ${SERVICE}/${KEY.token}`,
     "",

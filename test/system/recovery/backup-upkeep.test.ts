@@ -180,5 +180,6 @@ test.for([
     await cluster.etcdctl(a, "auth", "enable");
     await a.program.waitForOutput(/(saved a backup.*){2}/s);
     await awaitPiece(cluster.backups, await cluster.put(a, "key", "as root"));
+    expect(readdirSync(cluster.backups).filter((name) => name.startsWith("cluster-"))).toHaveLength(2);
   },
 );

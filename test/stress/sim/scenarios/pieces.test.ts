@@ -77,6 +77,7 @@ describe("a new chain starts with one new backup", () => {
       }
       (await awaitChain(script, 120)).kill();
       await awaitChain(script, 30);
+      expect(script.world.bucket).toHaveLength(5);
     }),
   );
 
