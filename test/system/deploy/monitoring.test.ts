@@ -133,7 +133,7 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
     context,
     requireBoth(requireBoth(programs, etcd35), namespaces),
   );
-  let backupFlags = ["--backup-interval=2s"];
+  let backupFlags = ["--backup-interval=2s", "--backup-piece-interval=1s"];
   const getFlags = (address: string): string[] => [`--listen-status=${address}:2385`, ...backupFlags];
   const { place, machines, start } = await startIsolatedCluster(lab, etcd, 1, getFlags);
   const rules = copyDeployFile(lab, "prometheus/alerts.yml", { "for: 15m": "for: 0s", "for: 5m": "for: 0s" });
