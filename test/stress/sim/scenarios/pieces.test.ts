@@ -76,7 +76,9 @@ describe("a new chain starts with one new backup", () => {
         cluster.authRevision += 1;
       }
       (await awaitChain(script, 120)).kill();
-      await awaitChain(script, 30);
+      await script.wait(30);
+      expect(script.world.runningChains).toHaveLength(1);
+      await awaitChain(script);
       expect(script.world.bucket).toHaveLength(5);
     }),
   );
