@@ -49,12 +49,9 @@ export function listBefore<T extends ListedBackup>(backups: readonly T[], target
     ({ time, revision }) => !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
   );
   // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
-  const isByTime = target.time !== "latest";
-  return early.toSorted(
-    (a, b) =>
-      (isByTime ? 0 : b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry)) ||
-      b.time - a.time,
-  );
+  const compareHistories = (a: T, b: T): number =>
+    b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry) || b.revision - a.revision;
+  return early.toSorted((a, b) => (target.time === "latest" ? compareHistories(a, b) : 0) || b.time - a.time);
 }
 
 /**
