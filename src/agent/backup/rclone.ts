@@ -118,7 +118,8 @@ export class Rclone {
         advice: "install rclone (`apt install rclone` on Debian)",
       });
     this.#setpriv ??= findSetpriv();
-    const [program = "", ...words] = [...this.#setpriv, rclone, ...args, ...FLAGS];
+    const commandLine = [...this.#setpriv, rclone, ...args, ...FLAGS];
+    const [program = "", ...words] = commandLine;
     const inherited = Object.entries(process.env).filter(([name]) => !OWN_VARIABLE.test(name));
     return spawn(program, words, {
       env: { ...Object.fromEntries(inherited), ...VARIABLES },

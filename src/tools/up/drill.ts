@@ -41,7 +41,7 @@ import { formatPeerUrl, type Plan } from "./plan.ts";
 
 export interface BackupSource {
   readonly target: RestoreTarget;
-  /** As `destinationFlag` accepts it. */
+  /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. */
   readonly location: string;
   readonly key: TokenKey;
 }

@@ -13,7 +13,7 @@ import { parseFlags } from "#lib/flags/parse.ts";
 const parse = (location: string): string =>
   parseFlags({ Backups: BACKUP_FLAGS }, [`--backup-to=${location}`], {}).values.backupTo;
 
-/** Puts a shell script in the place of rclone, or nothing. */
+/** Replaces rclone with a shell script, or makes it missing. */
 function fakeRclone(script?: string): Rclone {
   const folder = mkdtempSync(join(tmpdir(), "quorate-rclone-"));
   onTestFinished(() => {

@@ -25,7 +25,7 @@ export interface Piece {
   isDamaged: boolean;
 }
 
-/** What a destination holds beside its full backups. */
+/** The pieces in one destination. */
 export class PieceFolder {
   readonly pieces = new Map<string, Piece>();
   /** For each cluster's ID, the highest revision that was ever stored here, in a backup or in a piece. */
