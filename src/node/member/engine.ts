@@ -169,15 +169,22 @@ export class Engine extends ReplicaView implements V3Node {
   }
 
   propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): Promise<V3Responses[K]> {
+    if (kind !== "compaction") return this.#proposeNow(kind, request, caller);
+    // Every member starts a thread to compute a compaction's hash. Wait while the previous one is still running, so
+    // that a client cannot request compactions faster than they are hashed.
+    return this.database.hashes.waitUntilStored().then(() => this.#proposeNow(kind, request, caller));
+  }
+
+  #proposeNow<K extends V3Kind>(
+    kind: K,
+    request: V3Requests[K],
+    caller?: AuthCaller,
+  ): Promise<V3Responses[K]> {
     if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
     this.#scheduleTurn();
     const ticket = this.replica.requests.proposeV3(kind, request, caller);
     // The cast is safe, because a response has the same kind as its request.
-    const responded = this.#promises.waitForV3Response(ticket) as Promise<V3Responses[K]>;
-    if (kind !== "compaction") return responded;
-    // Every member starts a thread to compute a compaction's hash. Delay the response while an earlier one is still
-    // running, so that a client cannot request compactions faster than they are hashed.
-    return responded.then((response) => this.database.hashes.waitForEarlierHashes().then(() => response));
+    return this.#promises.waitForV3Response(ticket) as Promise<V3Responses[K]>;
   }
 
   linearize(): Promise<void> {

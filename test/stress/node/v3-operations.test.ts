@@ -1,6 +1,7 @@
 /** The v3 operations of whole members, with real files and sockets. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
+import type { BackendView } from "#etcd/storage/backend.ts";
 import { SegmentFile } from "#etcd/wal/segment-file.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
@@ -146,6 +147,21 @@ describe("one member", () => {
     await expect(node.v3.database.hashKv(99)).rejects.toBe(RPC_ERRORS.futureRevision);
     // Revision 40 was hashed before the compaction removed anything, so the result names the previous compact revision.
     expect(await node.v3.database.hashKv(40)).toMatchObject({ compactRevision: -1 });
+  });
+
+  test("holds a compaction back for half a second while the previous one is being hashed", async () => {
+    const node = await startOneMember();
+    for (let at = 0; at < 3; at += 1) await put(node, "k", `v${at}`);
+    const hash = Promise.withResolvers<number>();
+    const hashStartsMs: number[] = [];
+    vi.spyOn(node.v3.node.machine.backend, "takeView").mockImplementation(() => {
+      hashStartsMs.push(performance.now());
+      return { hashKv: () => hash.promise, close() {} } as unknown as BackendView;
+    });
+    for (const revision of [2, 3]) await node.v3.node.propose("compaction", { revision, physical: false });
+    hash.resolve(7);
+    const [firstMs = Number.NaN, secondMs = Number.NaN] = hashStartsMs;
+    expect(secondMs - firstMs).toBeGreaterThan(450);
   });
 
   test("compacts automatically with a periodic retention", async () => {

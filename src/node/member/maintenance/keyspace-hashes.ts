@@ -14,8 +14,8 @@ import type { DatabaseReads } from "./database-reads.ts";
 /** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
 const KEPT_MAX = 10;
 /**
- * How long a compaction's response may wait for an earlier hash. Hashing a large database takes longer than a client
- * should wait.
+ * How long a compaction may wait for the previous one's hash. Hashing a large database takes longer than a client should
+ * wait.
  */
 const STORED_WAIT_MS_MAX = 500;
 
@@ -33,8 +33,6 @@ export class KeyspaceHashes {
   readonly #log: Logger;
   #kept: readonly CompactionHash[] = [];
   #latest = Promise.resolve();
-  /** Resolves when the compactions before the latest one are hashed. */
-  #earlier = Promise.resolve();
 
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.#machine = machine;
@@ -90,16 +88,15 @@ export class KeyspaceHashes {
    * rejects.
    */
   onCompacted(revision: number, before: number): Promise<void> {
-    this.#earlier = Promise.all([this.#earlier, this.#latest]).then(() => undefined);
     this.#latest = this.#store(revision, before);
     return this.#latest;
   }
 
-  /** Waits while a compaction before the latest one is still being hashed, but at most `STORED_WAIT_MS_MAX`. */
-  waitForEarlierHashes(): Promise<void> {
+  /** Like `latest`, but waits no longer than `STORED_WAIT_MS_MAX`. */
+  waitUntilStored(): Promise<void> {
     return new Promise((resolve) => {
       setTimeout(resolve, STORED_WAIT_MS_MAX).unref();
-      void this.#earlier.then(resolve);
+      void this.#latest.then(resolve);
     });
   }
 

@@ -7,28 +7,26 @@ import { KeyspaceHashes } from "#node/member/maintenance/keyspace-hashes.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 
-test("a compaction's client waits only for earlier compactions' hashes, and at most half a second", async () => {
+test("a compaction waits only while an earlier one is being hashed, and at most half a second", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const first = Promise.withResolvers<number>();
-  const results = [first.promise, new Promise<number>(() => {})];
-  const machine = { backend: { takeView: () => ({ hashKv: () => results.shift(), close() {} }) } };
+  const hash = Promise.withResolvers<number>();
+  const machine = { backend: { takeView: () => ({ hashKv: () => hash.promise, close() {} }) } };
   const hashes = new KeyspaceHashes(() => machine as unknown as V3Machine, {} as DatabaseReads, silentLogger);
   const released: string[] = [];
 
-  void hashes.onCompacted(5, -1);
-  void hashes.waitForEarlierHashes().then(() => released.push("first"));
+  void hashes.waitUntilStored().then(() => released.push("first"));
   await vi.advanceTimersByTimeAsync(0);
   expect(released.splice(0)).toEqual(["first"]);
 
-  void hashes.onCompacted(9, 5);
-  void hashes.waitForEarlierHashes().then(() => released.push("late"));
+  void hashes.onCompacted(5, -1);
+  void hashes.waitUntilStored().then(() => released.push("late"));
   await vi.advanceTimersByTimeAsync(499);
-  void hashes.waitForEarlierHashes().then(() => released.push("stored"));
+  void hashes.waitUntilStored().then(() => released.push("stored"));
   expect(released).toEqual([]);
   await vi.advanceTimersByTimeAsync(1);
   expect(released).toEqual(["late"]);
-  first.resolve(7);
+  hash.resolve(7);
   await vi.advanceTimersByTimeAsync(0);
   expect(released).toEqual(["late", "stored"]);
 });
