@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { FORM } from "#test/support/lab/rig/http.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
 import * as rpc from "#wire/proto/gen/rpc.ts";
 import type { Attack, Attacks } from "./attack.ts";
 import { encodeGrpcCalls, encodeUnread, encodeWatchCalls, toFolderRange } from "./requests.ts";
@@ -26,6 +27,7 @@ const READ = rpc.newRequestOp({ requestRange: rpc.newRangeRequest(LARGE) });
 const WRITE = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: Buffer.from("small") }) });
 const PREVIOUS = { key: Buffer.from("large/0"), prevKv: true, ignoreValue: true };
 const DELETED_JSON = { key: btoa("k"), range_end: btoa("l") };
+const DELETION_SETTLE_MS = 1000;
 
 const times = <T>(length: number, item: (at: number) => T): T[] =>
   Array.from({ length }, (_, at) => item(at));
@@ -254,4 +256,6 @@ async function putAndDeleteKeys(port: number): Promise<void> {
     await postV3(port, "kv/txn", nestTxns(putKeys));
   }
   await postV3(port, "kv/deleterange", DELETED_JSON);
+  // The members store this large deletion after its response. That pause is a known limit, and not the attack's doing.
+  await pause(DELETION_SETTLE_MS);
 }

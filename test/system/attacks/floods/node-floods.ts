@@ -8,6 +8,7 @@ import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
 import { METHODS } from "#test/support/api-methods.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { newPermission } from "#wire/proto/gen/auth.ts";
 import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
@@ -20,7 +21,7 @@ import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
 import { buildHttpRequest, toFolderRange } from "../requests.ts";
-import { HOST, postV3, sendOk } from "../traffic.ts";
+import { HOST, postV3, send, sendOk } from "../traffic.ts";
 import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable } from "./flood.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -296,11 +297,18 @@ export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
   const elected = await call(Election.Campaign, { name: bytes("vote"), lease: LEASE });
   const { header, leader } = Election.Campaign.decodeResponse(elected);
   connection.close();
+  const peerUrl = `http://${HOST}:${peerPort}`;
+  // Like etcd, a cluster rejects every member change in its first seconds, before it looks at the request.
+  await eventually("the cluster considers member changes", async () => {
+    const add = JSON.stringify({ peerURLs: [peerUrl], isLearner: true });
+    const { body } = await send({ port, method: "POST", path: "/v3/cluster/member/add" }, add);
+    return body.includes("Peer URLs already exists") || undefined;
+  });
   return {
     member: String(header?.memberId),
     cluster: header?.clusterId.toString(16) ?? "",
     electedAt: String(leader?.rev),
-    peerUrl: `http://${HOST}:${peerPort}`,
+    peerUrl,
   };
 }
 
