@@ -97,11 +97,7 @@ const FLAGS = {
     waiters: integer("Waiting members that one process grows to, in powers of ten", 100_000, 100, 100_000),
   },
   "Beside what": {
-    baseline: text(
-      "Another checkout of quorate, which bootstrap, new, dns and start measure beside this one",
-      "",
-      "DIR",
-    ),
+    baseline: text("Another checkout of quorate, which most subjects measure beside this one", "", "DIR"),
   },
   "How long": {
     quick: boolean("Two rounds of two seconds, unless --rounds or --seconds say otherwise"),

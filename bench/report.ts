@@ -6,7 +6,7 @@ export type Better = "more" | "less";
 export interface Line {
   readonly server: string;
   readonly sample: Sample;
-  /** The target ratio over this server. Undefined if the line is only a baseline. */
+  /** The target ratio over this server. Undefined if it is not an alternative to quorate. */
   readonly aim?: number;
 }
 
@@ -32,6 +32,11 @@ export interface Report {
   /** The comparisons that were skipped, each with its reason. */
   readonly missing: readonly string[];
 }
+
+/** Ends the name of the checkout of `--baseline`. */
+export const BASELINE_SUFFIX = " (baseline)";
+
+export const isBaseline = (name: string): boolean => name.endsWith(BASELINE_SUFFIX);
 
 /** Returns quorate's advantage: 2 means twice the rate or half the time. */
 export function computeRatio(ours: number, peer: number, better: Better): number {

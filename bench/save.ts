@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { drawChart } from "./chart.ts";
 import type { Machine } from "./machine.ts";
 import { drawOverview } from "./overview.ts";
-import type { Report } from "./report.ts";
+import { type Comparison, isBaseline, type Report } from "./report.ts";
 
 /** The contents of a subject's JSON file. */
 export interface Figures extends Report {
@@ -78,8 +78,9 @@ export function saveSubject(folder: string, subject: string, heading: string, fi
   const path = join(folder, `bench-${subject.replace("/", "-")}`);
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${path}.json`, `${JSON.stringify(figures)}\n`);
-  if (figures.comparisons.some(({ lines }) => lines.length > 1))
-    writeFileSync(`${path}.svg`, drawChart(heading, describeConditions(figures), figures.comparisons));
+  const drawn = figures.comparisons.map(dropBaseline);
+  if (drawn.some(({ lines }) => lines.length > 1))
+    writeFileSync(`${path}.svg`, drawChart(heading, describeConditions(figures), drawn));
 }
 
 /** Draws `bench-overview.svg` from the folder's JSON files, once they have all of its comparisons. */
@@ -87,7 +88,9 @@ export function saveOverview(folder: string): void {
   const subjects = globSync("bench-*.json", { cwd: folder }).map(
     (file) => JSON.parse(readFileSync(join(folder, file), "utf8")) as Figures,
   );
-  const all = subjects.flatMap((figures) => figures.comparisons.map((each) => ({ ...each, figures })));
+  const all = subjects.flatMap((figures) =>
+    figures.comparisons.map((each) => ({ ...dropBaseline(each), figures })),
+  );
   const sections = [];
   let conditions = "";
   for (const section of OVERVIEW) {
@@ -101,6 +104,11 @@ export function saveOverview(folder: string): void {
     sections.push({ heading: section.heading, rows });
   }
   writeFileSync(join(folder, "bench-overview.svg"), drawOverview(sections, conditions));
+}
+
+/** The charts are for readers who choose between programs, so only the report and the JSON files have the baseline. */
+function dropBaseline(comparison: Comparison): Comparison {
+  return { ...comparison, lines: comparison.lines.filter(({ server }) => !isBaseline(server)) };
 }
 
 function describeConditions({ machine, pinned }: Figures): string {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
 import { captureOutput, findFreePort, type Running } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
+import { type Checkout, findBaseline } from "./quorate.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 
@@ -41,14 +42,20 @@ export function findNewestEtcd(api: "v2" | "v3"): NodeKind | undefined {
   return installed.toSorted((a, b) => b.name.localeCompare(a.name, "en", { numeric: true }))[0];
 }
 
-/** Returns quorate and the newest etcd, or else the line of the report that says why etcd is absent. */
-export function listV3Kinds(subject: string): { kinds: readonly NodeKind[]; missing: readonly string[] } {
+/** Returns quorate, and then etcd and the node of `--baseline`, if they exist. */
+export function listKinds(etcd: NodeKind | undefined, baseline?: Checkout): readonly NodeKind[] {
+  const older = baseline && { ...QUORATE_NODE, name: baseline.name, program: baseline.program };
+  return [QUORATE_NODE, etcd, older].filter((kind) => kind !== undefined);
+}
+
+/** Returns the kinds with the newest etcd. If there is none, `missing` has the line of the report that says why. */
+export function listV3Kinds(
+  run: Run,
+  subject: string,
+): { kinds: readonly NodeKind[]; missing: readonly string[] } {
   const etcd = findNewestEtcd("v3");
-  if (etcd !== undefined) return { kinds: [QUORATE_NODE, etcd], missing: [] };
-  const missing = [
-    `${subject} against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)`,
-  ];
-  return { kinds: [QUORATE_NODE], missing };
+  const reason = `${subject} against etcd: etcd is not installed (run scripts/fetch-etcd.sh, or set ETCD_37)`;
+  return { kinds: listKinds(etcd, findBaseline(run)), missing: etcd === undefined ? [reason] : [] };
 }
 
 export interface Node extends Running {

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
 import { captureOutput, findFreePort } from "../processes.ts";
+import { BASELINE_SUFFIX } from "../report.ts";
 import { createServerFolder, type Run } from "../run.ts";
 import type { Etcd } from "./etcd.ts";
 
@@ -36,7 +37,7 @@ export function findBaseline({ baseline }: Run): Checkout | undefined {
   const version = /^quorate \S+/m.exec(captureOutput(program, ["--version"]))?.[0];
   if (version === undefined)
     throw new EnvironmentError("benchmark_failed", `--baseline ${baseline}: ${program} does not run`);
-  return { name: `${version} (baseline)`, key: "baseline", program };
+  return { name: version + BASELINE_SUFFIX, key: "baseline", program };
 }
 
 /**

@@ -10,13 +10,14 @@ import { alternate, type Measured } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import {
   findNewestEtcd,
+  listKinds,
   type NodeKind,
   QUORATE_NODE,
   readResidentMebibytes,
   startByToken,
   startCluster,
 } from "../servers/nodes.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { findBaseline, startQuorate } from "../servers/quorate.ts";
 
 /** Starts are short and vary with the random election timeouts, so each round has several. */
 const STARTS_PER_ROUND = 3;
@@ -32,14 +33,14 @@ export async function measureFootprint(run: Run): Promise<Report> {
   const newest = findNewestEtcd("v3");
   // Discovery URLs belong to the v2 API.
   const withV2 = findNewestEtcd("v2");
-  const kindsWith = (etcd: NodeKind | undefined): NodeKind[] => [QUORATE_NODE, ...(etcd ? [etcd] : [])];
+  const baseline = findBaseline(run);
   return {
     comparisons: [
-      await measureStart(run, kindsWith(newest)),
-      await measureToken(run, kindsWith(withV2)),
-      await measureThrowAway(run, kindsWith(withV2)),
-      await measureUp(run, kindsWith(withV2)),
-      ...(await measureRest(run, kindsWith(newest))),
+      await measureStart(run, listKinds(newest, baseline)),
+      await measureToken(run, listKinds(withV2, baseline)),
+      await measureThrowAway(run, listKinds(withV2)),
+      await measureUp(run, listKinds(withV2)),
+      ...(await measureRest(run, listKinds(newest, baseline))),
     ],
     missing: withV2
       ? []

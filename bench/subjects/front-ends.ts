@@ -6,7 +6,7 @@ import { must } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
 import { runInParallel } from "../keep-alive-client.ts";
 import { readCpuSeconds } from "../processes.ts";
-import { type Report, type Table } from "../report.ts";
+import { isBaseline, type Report, type Table } from "../report.ts";
 import { alternate, computeMedian, computeQuantile, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { startEtcd } from "../servers/etcd.ts";
@@ -15,7 +15,7 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { findBaseline, startQuorate } from "../servers/quorate.ts";
 import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
 import { runWrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";
@@ -83,6 +83,11 @@ async function withContenders(
       etcdPid: etcd.pid,
     });
   }
+  const baseline = findBaseline(run);
+  if (baseline !== undefined) {
+    const { url, pids } = await startQuorate(run, baseline.key, etcd, baseline);
+    contenders.push({ name: baseline.name, urls: [url], pids, etcdPid: etcd.pid });
+  }
   return { ...(await measure(contenders)), missing: [] };
 }
 
@@ -100,17 +105,21 @@ async function compareThroughput(
     printProgress(`  ${what}: ${contender.name} ${JSON.stringify(measured)}`);
     return measured;
   });
-  const [peer, ...groups] = contenders.map(({ name }, at) => ({
+  const [peer, ...others] = contenders.map(({ name }, at) => ({
     server: name,
     sample: summarizeRounds(rounds[at] ?? []),
   }));
-  const comparisons = groups.map(({ server, sample }) => ({
+  const groups = others.filter(({ server }) => !isBaseline(server));
+  // The baseline has one front end, like the first group.
+  const baseline = others.filter(({ server }) => isBaseline(server));
+  const comparisons = groups.map(({ server, sample }, at) => ({
     title: `${what}, ${CONNECTIONS} connections, ${server.replace("quorate, ", "")}`,
     unit: "/s",
     better: "more" as const,
     lines: [
       { server, sample },
       { ...must(peer, () => "etcd-discovery is the first contender"), aim: AIMS[what] },
+      ...(at === 0 ? baseline : []),
     ],
   }));
   const rows = contenders.map(({ name }, at) => ({

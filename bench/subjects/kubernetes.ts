@@ -47,7 +47,7 @@ type Figures = Readonly<Record<keyof typeof FIGURES, Measured>>;
 
 /** The kinds run one after another, and only once, because storing the data takes most of the time. */
 export async function measureKubernetes(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("kubernetes");
+  const { kinds, missing } = listV3Kinds(run, "kubernetes");
   const results: Figures[] = [];
   for (const [at, kind] of kinds.entries()) results.push(await measureKind(run, kind, `kubernetes-${at}`));
   const comparisons = Object.entries(FIGURES).map(([name, [title, unit, aim]]) => {

@@ -7,11 +7,12 @@ import { printProgress, type Run } from "../run.ts";
 import {
   findLeader,
   findNewestEtcd,
+  listKinds,
   type Node,
   type NodeKind,
-  QUORATE_NODE,
   startCluster,
 } from "../servers/nodes.ts";
+import { findBaseline } from "../servers/quorate.ts";
 import { runWrk } from "../wrk.ts";
 
 const CONNECTIONS = [1, 10, 100] as const;
@@ -24,7 +25,7 @@ interface Contender {
 
 export async function measureNode(run: Run): Promise<Report> {
   const etcd = findNewestEtcd("v2");
-  const kinds = [QUORATE_NODE, ...(etcd === undefined ? [] : [etcd])];
+  const kinds = listKinds(etcd, findBaseline(run));
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
     const contenders: Contender[] = [];

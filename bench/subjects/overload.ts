@@ -11,7 +11,7 @@ const BUSY_LOOPS = [8, 32];
 const PEER_TLS = ["--peer-auto-tls"];
 
 export async function measureOverload(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("overload");
+  const { kinds, missing } = listV3Kinds(run, "overload");
   const clusters: (readonly Node[])[] = [];
   for (const [at, kind] of kinds.entries()) {
     const nodes = await startCluster(run, kind, `overload-${at}`, 3, PEER_TLS);

@@ -52,7 +52,7 @@ interface Contender {
 }
 
 export async function measureV3(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("v3");
+  const { kinds, missing } = listV3Kinds(run, "v3");
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
     const contenders = await startContenders(run, kinds, "v3", size);
@@ -106,7 +106,7 @@ async function measureStep(
 
 /** Reports the compaction's duration beside the rate of puts, because a server could keep that rate by compacting slowly. */
 export async function measureCompaction(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("v3/compaction");
+  const { kinds, missing } = listV3Kinds(run, "v3/compaction");
   const history = run.seconds * HISTORY_PER_SECOND;
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
@@ -140,7 +140,7 @@ export async function measureCompaction(run: Run): Promise<Report> {
 
 /** The kinds run one after another, so that only one large keyspace is in memory. */
 export async function measureManyKeys(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("v3");
+  const { kinds, missing } = listV3Kinds(run, "v3");
   const filled: Measured[][] = [];
   const memory: Measured[][] = [];
   const starts: Measured[][] = [];

@@ -9,7 +9,7 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscovery,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { findBaseline, startQuorate } from "../servers/quorate.ts";
 import { makeTokenCreator, type Times, timeRegistrations } from "../time-registrations.ts";
 import { MEMBERS } from "../zone.ts";
 
@@ -47,6 +47,11 @@ export async function measureWake(run: Run): Promise<Report> {
     contenders.push({ name: getEtcdDiscoveryName(), create: makeTokenCreator(peer.url) });
   } else {
     missing.push(`registration against ${reason}`);
+  }
+  const baseline = findBaseline(run);
+  if (baseline !== undefined) {
+    const { url } = await startQuorate(run, `wake-${baseline.key}`, undefined, baseline);
+    contenders.push({ name: baseline.name, create: makeTokenCreator(url) });
   }
 
   const measure = async ({ name, create }: Contender, seconds: number): Promise<Times> => {

@@ -18,7 +18,7 @@ const PROTOCOLS = [
 ] as const;
 
 export async function measureWatchDelay(run: Run): Promise<Report> {
-  const { kinds, missing } = listV3Kinds("watch delay");
+  const { kinds, missing } = listV3Kinds(run, "watch delay");
   const comparisons: Comparison[] = [];
   for (const keys of KEY_COUNTS) {
     const contenders: { readonly name: string; readonly node: Node }[] = [];
