@@ -168,22 +168,18 @@ export function readCpuSeconds(pids: readonly number[]): number {
   return ticks.reduce((sum, value) => sum + value, 0) / TICKS_PER_SECOND;
 }
 
-/** Finds a loopback port that is currently free for both TCP and UDP. */
+/** Below the ephemeral ports, so that no outgoing connection takes one between its choice and its use. */
+const PORTS = { first: 20_000, count: 2000 };
+let portsTried = 0;
+
+/** Finds a loopback port that is currently free for both TCP and UDP, and that was not returned recently. */
 export async function findFreePort(): Promise<number> {
   for (;;) {
-    const tcp = createServer().listen(0, "127.0.0.1");
-    await once(tcp, "listening");
-    const address = tcp.address();
-    const port = typeof address === "object" && address !== null ? address.port : 0;
-    const udp = createSocket("udp4");
-    udp.bind(port, "127.0.0.1");
-    const free = await once(udp, "listening").then(
-      () => true,
-      () => false,
-    );
-    udp.close();
-    tcp.close();
-    await once(tcp, "close");
-    if (free) return port;
+    const port = PORTS.first + (portsTried++ % PORTS.count);
+    const tcp = createServer().listen(port, "127.0.0.1");
+    const udp = createSocket("udp4").bind(port, "127.0.0.1");
+    const results = await Promise.allSettled([once(tcp, "listening"), once(udp, "listening")]);
+    await Promise.all([once(tcp.close(), "close"), once(udp.close(), "close")]);
+    if (results.every(({ status }) => status === "fulfilled")) return port;
   }
 }
