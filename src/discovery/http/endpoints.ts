@@ -9,6 +9,7 @@ import { listServedZones } from "../config/zones.ts";
 import { describeForClient } from "../registry/store.ts";
 import type { Discovery } from "../service/service.ts";
 import type { BrowserPages, HealthCheck } from "./browser/pages.ts";
+import { listTokenFlags } from "./browser/start-commands.ts";
 import { formatExactDuration } from "./browser/time-text.ts";
 import { getRequestCredentials, type HttpHandler, type HttpServices } from "./context.ts";
 import { plainTextError } from "./v2-error.ts";
@@ -120,7 +121,7 @@ ${privateMetrics ? "" : "GET /metrics        Prometheus metrics\n"}GET /openapi.
 
 Start each member with one of:
   etcd --discovery ${baseUrl}/TOKEN   (etcd 3.5 and older)
-  etcd --discovery-token TOKEN --discovery-endpoints ${baseUrl}   (etcd 3.6 and newer)
+  etcd ${listTokenFlags("TOKEN", baseUrl).join(" ")}   (etcd 3.6 and newer)
 
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 

@@ -238,3 +238,10 @@ test("the home page names the operator, the lifetimes and the stored addresses",
     /after 90 minutes\.[^]*member=NAME=URL[^]*\nOperator: ops@example\.com\n$/,
   );
 });
+
+test("the usage text names the port of the endpoint, because etcd adds none", async () => {
+  const { app } = await openHarness({ publicUrl: "https://disc.example.com" });
+  expect(await (await app.request("/")).text()).toContain(
+    "etcd --discovery-token TOKEN --discovery-endpoints https://disc.example.com:443 ",
+  );
+});

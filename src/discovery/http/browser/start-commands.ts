@@ -159,6 +159,18 @@ function buildMultiMachineMethod(
   };
 }
 
+/** Returns the flags with which etcd 3.6 and newer use a token. @param base The service's URL. */
+export function listTokenFlags(token: string, base: string): readonly string[] {
+  const isSecure = base.startsWith("https:");
+  // etcd does not add a default port to an endpoint, so the port must be explicit.
+  const endpoint = base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80");
+  return [
+    `--discovery-token ${quoteForShell(token)}`,
+    `--discovery-endpoints ${quoteForShell(endpoint)}`,
+    ...(isSecure ? ["--discovery-insecure-transport=false"] : []),
+  ];
+}
+
 /**
  * Lists the programs that can use the token. The v2 and v3 protocols cannot be mixed, so the first member to register
  * narrows the choice.
@@ -170,14 +182,8 @@ function listUrlLaunches(
 ): readonly Launch[] {
   const byUrl = [`--discovery ${quoteForShell(discoveryUrl)}`];
   const v3Name = tokenToV3Name(cluster.token);
-  const isSecure = base.startsWith("https:");
-  // etcd does not add a default port to an endpoint, so the port must be explicit.
-  const byToken = [
-    `--discovery-token ${quoteForShell(v3Name ?? "")}`,
-    `--discovery-endpoints ${quoteForShell(base.replace(/(?<=\/\/(?:\[.*\]|[^:/]*))$/, isSecure ? ":443" : ":80"))}`,
-    ...(isSecure ? ["--discovery-insecure-transport=false"] : []),
-  ];
-  const tlsNote = isSecure
+  const byToken = listTokenFlags(v3Name ?? "", base);
+  const tlsNote = base.startsWith("https:")
     ? "If a private CA signed this service’s certificate, add --discovery-cacert FILE."
     : undefined;
   const v3 = { program: "etcd 3.6 and newer", flags: byToken, note: tlsNote };
