@@ -25,6 +25,8 @@ import { SystemdNotifier } from "../support/systemd-notify.ts";
 
 /** The time limit of each query with which the console checks a delegation. */
 const DNS_TIMEOUT_MS = 5000;
+/** How long the process may live on after the service has stopped, so that its last log lines can be written. */
+const LINGER_MS = 1000;
 
 const HELP = `quorate serve: run the discovery service
 
@@ -78,6 +80,8 @@ export const serve: Command = {
     await systemd.notify("STOPPING=1");
     await serving.close();
     logger.info("stopped");
+    // Work that only reads, such as the console's DNS queries, must not delay a restart until it has timed out.
+    setTimeout(() => process.exit(), LINGER_MS).unref();
     return 0;
   },
 };

@@ -8,7 +8,7 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { QUORATE, quorate } from "#test/cli/support/command.ts";
 import { formatRegistration, openWire } from "#test/discovery/http/socket.ts";
 import { getStoreFlags, STORE } from "#test/support/test-store.ts";
@@ -86,6 +86,15 @@ test("serve logs its addresses and a command to try, and stops on SIGTERM", asyn
   expect(await exited).toBe(0);
   expect(stderr()).toContain('"msg":"stopped"');
   for (const line of stderr().trim().split("\n")) expect(JSON.parse(line)).toHaveProperty("ts");
+});
+
+test("serve exits after it has stopped, even if background work has not finished", async () => {
+  // The timer stands for the console's queries to name servers that do not answer.
+  vi.stubEnv("NODE_OPTIONS", "--import=data:text/javascript,setInterval(Date.now,1000)");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { child, exited } = await start(folder());
+  child.kill("SIGTERM");
+  expect(await exited).toBe(0);
 });
 
 test("serve ends its long polls cleanly on shutdown, and keeps its registrations across a restart", async () => {
