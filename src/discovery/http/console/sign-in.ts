@@ -210,7 +210,7 @@ function renderConsoleSignInPage(root: string, returnPath: string, errorMessage?
     title,
     main: html`<div class="card narrow"><h1>${title}</h1>
 ${errorMessage === undefined ? html`<p class="hint">Sign in to manage this service&rsquo;s tokens.</p>` : banner("bad", "Sign-in failed", formatMessageHtml(errorMessage))}
-<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>A line of the service&rsquo;s <code>--admin-key</code> file</span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
+<form method="post" action="${root}admin/sign-in" class="fields"><input type="hidden" name="place" value="${returnPath}"><input hidden name="user" value="admin" autocomplete="username"><label>Admin key<span>In the data directory&rsquo;s <code>admin.key</code>, or the file of <code>--admin-key</code></span><input name="key" type="password" required autofocus autocomplete="current-password"></label><button>Sign in</button></form></div>`,
   };
 }
 
