@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EnvironmentError } from "#lib/errors.ts";
 import { captureOutput, findFreePort, type Running } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
-import { type Checkout, findBaseline } from "./quorate.ts";
+import { type Checkout, findBaseline } from "./checkout.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 

@@ -1,9 +1,7 @@
 /** `quorate serve` from this checkout or from the baseline: durable, without rate limits. */
-import { join } from "node:path";
-import { EnvironmentError } from "#lib/errors.ts";
-import { captureOutput, findFreePort } from "../processes.ts";
-import { BASELINE_SUFFIX } from "../report.ts";
+import { findFreePort } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
+import { THIS_CHECKOUT } from "./checkout.ts";
 import type { Etcd } from "./etcd.ts";
 
 export interface Quorate {
@@ -14,31 +12,7 @@ export interface Quorate {
   readonly stop: () => Promise<void>;
 }
 
-/** A version of quorate that a run measures. */
-export interface Checkout {
-  /** The name in the report. */
-  readonly name: string;
-  /** Keeps this version's data folders apart from the other's. */
-  readonly key: string;
-  readonly program: string;
-}
-
 const ZONE = "discovery.internal";
-export const THIS_CHECKOUT: Checkout = {
-  name: "quorate",
-  key: "quorate",
-  program: join(import.meta.dirname, "../../bin/quorate"),
-};
-
-/** Returns the checkout of `--baseline`, if there is one. Its first command also installs its dependencies. */
-export function findBaseline({ baseline }: Run): Checkout | undefined {
-  if (baseline === undefined) return undefined;
-  const program = join(baseline, "bin/quorate");
-  const version = /^quorate \S+/m.exec(captureOutput(program, ["--version"]))?.[0];
-  if (version === undefined)
-    throw new EnvironmentError("benchmark_failed", `--baseline ${baseline}: ${program} does not run`);
-  return { name: version + BASELINE_SUFFIX, key: "baseline", program };
-}
 
 /**
  * @param name The name of the data folder or key prefix. Each subject uses its own, so that it starts with an empty registry.

@@ -4,13 +4,14 @@ import { readCpuSeconds } from "../processes.ts";
 import type { Report } from "../report.ts";
 import { alternate, computeMedian, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
 import { startEtcd } from "../servers/etcd.ts";
 import {
   explainMissingEtcdDiscovery,
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { type Checkout, findBaseline, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 
 /** The target ratios over etcd-discovery. */
 const AIMS = { sqlite: 4, etcd: 1.5 } as const;

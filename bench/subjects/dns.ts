@@ -7,8 +7,9 @@ import { findProgram } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { findBaseline } from "../servers/checkout.ts";
 import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
-import { findBaseline, startQuorate } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 import { checkAnswers, listQueries, type PublishedZone, publish } from "../zone.ts";
 
 /**

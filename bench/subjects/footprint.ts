@@ -8,6 +8,7 @@ import { type Running, readCpuSeconds } from "../processes.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { findBaseline } from "../servers/checkout.ts";
 import {
   findNewestEtcd,
   listKinds,
@@ -17,7 +18,7 @@ import {
   startByToken,
   startCluster,
 } from "../servers/nodes.ts";
-import { findBaseline, startQuorate } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 
 /** Starts are short and vary with the random election timeouts, so each round has several. */
 const STARTS_PER_ROUND = 3;

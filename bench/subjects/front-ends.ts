@@ -9,13 +9,14 @@ import { readCpuSeconds } from "../processes.ts";
 import { isBaseline, type Report, type Table } from "../report.ts";
 import { alternate, computeMedian, computeQuantile, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { findBaseline } from "../servers/checkout.ts";
 import { startEtcd } from "../servers/etcd.ts";
 import {
   explainMissingEtcdDiscovery,
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { findBaseline, startQuorate } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
 import { runWrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";

@@ -4,13 +4,14 @@ import { plural } from "#lib/plural.ts";
 import type { Comparison, Line, Report } from "../report.ts";
 import { alternate, type Measured, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
 import {
   explainMissingEtcdDiscovery,
   getEtcdDiscoveryName,
   startEtcdDiscovery,
 } from "../servers/etcd-discovery.ts";
-import { type Checkout, findBaseline, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 import { type HttpLoad, runWrk } from "../wrk.ts";
 
 /** The target ratio over etcd-discovery, with 100 connections. */

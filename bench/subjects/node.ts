@@ -4,6 +4,7 @@ import { compare } from "../compare.ts";
 import type { Comparison, Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { findBaseline } from "../servers/checkout.ts";
 import {
   findLeader,
   findNewestEtcd,
@@ -12,7 +13,6 @@ import {
   type NodeKind,
   startCluster,
 } from "../servers/nodes.ts";
-import { findBaseline } from "../servers/quorate.ts";
 import { runWrk } from "../wrk.ts";
 
 const CONNECTIONS = [1, 10, 100] as const;

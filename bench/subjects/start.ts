@@ -4,9 +4,10 @@ import { getRepeatedly } from "../h2load.ts";
 import { readCpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { printProgress, type Run } from "../run.ts";
+import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
-import { type Checkout, findBaseline, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
 
 /** A busy public service has about this many tokens. */

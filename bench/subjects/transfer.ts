@@ -7,8 +7,9 @@ import { getRepeatedly } from "../h2load.ts";
 import type { Report, Row } from "../report.ts";
 import { computeMedian } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { THIS_CHECKOUT } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
-import { type Quorate, startQuorate, THIS_CHECKOUT } from "../servers/quorate.ts";
+import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS, register } from "../zone.ts";
 
 /** A busy public service has about this many tokens. */

@@ -3,13 +3,14 @@ import { KeepAliveClient } from "../keep-alive-client.ts";
 import type { Report } from "../report.ts";
 import { alternate, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
+import { findBaseline } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
 import {
   explainMissingEtcdDiscovery,
   getEtcdDiscoveryName,
   startEtcdDiscovery,
 } from "../servers/etcd-discovery.ts";
-import { findBaseline, startQuorate } from "../servers/quorate.ts";
+import { startQuorate } from "../servers/quorate.ts";
 import { makeTokenCreator, type Times, timeRegistrations } from "../time-registrations.ts";
 import { MEMBERS } from "../zone.ts";
 
