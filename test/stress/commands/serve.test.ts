@@ -89,8 +89,10 @@ test("serve logs its addresses and a command to try, and stops on SIGTERM", asyn
 });
 
 test("serve exits after it has stopped, even if background work has not finished", async () => {
-  // The timer stands for the console's queries to name servers that do not answer.
-  vi.stubEnv("NODE_OPTIONS", "--import=data:text/javascript,setInterval(Date.now,1000)");
+  // The timer stands for the console's queries to name servers that do not answer. bin/quorate may first run a clone's
+  // setup, which must not get the timer.
+  const keepAlive = "if(process.argv.includes('serve'))setInterval(Date.now,1000)";
+  vi.stubEnv("NODE_OPTIONS", `--import=data:text/javascript,${keepAlive}`);
   onTestFinished(() => void vi.unstubAllEnvs());
   const { child, exited } = await start(folder());
   child.kill("SIGTERM");
