@@ -149,11 +149,11 @@ function decideRecovery(
       problem: `${machine.name} needs ${formatHumanBytes(shortage.requiredBytes)} of free space to build the new cluster, but has ${formatHumanBytes(shortage.freeBytes)}`,
       advice: `free that space on the disk of its ${shortage.folder}, or enlarge the disk, and run the command again`,
     };
-  const size = chooseSize(source, request);
+  const size = chooseSize(source, machines, request);
   if (size === undefined)
     return {
       type: "unknown-size",
-      problem: `neither the token nor ${machine.name} knows how many members the cluster should have`,
+      problem: "neither the token nor any machine knows how many members the cluster should have",
       advice: "add --size with that number",
     };
   const joins = checkJoins(source, facts, machines);
@@ -296,14 +296,18 @@ function isLossless(
 
 /**
  * Chooses the new cluster's size. A current report wins over the machine's own size, because the command has just read
- * the report, whereas the machine may not have heard of a resize yet.
+ * the report, whereas the machine may not have heard of a resize yet. The other machines come last. They are needed if
+ * the chosen one went down before it had read its first report.
  */
 function chooseSize(
   { clusterId, machine }: RecoverySource,
+  machines: readonly AnsweringMachine[],
   { size, report }: RecoveryRequest,
 ): number | undefined {
   const isCurrent = report?.clusterId === (machine.lineage?.clusterId ?? clusterId);
-  return size ?? (isCurrent ? report.size : (machine.size ?? report?.size));
+  const known = machines.flatMap((each) => each.size ?? []);
+  const largest = known.length === 0 ? undefined : Math.max(...known);
+  return size ?? (isCurrent ? report.size : (machine.size ?? report?.size ?? largest));
 }
 
 function chooseGeneration(

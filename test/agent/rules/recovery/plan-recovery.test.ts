@@ -322,6 +322,12 @@ describe("the new cluster", () => {
       advice: expect.stringContaining("--size"),
     });
   });
+
+  it("takes the largest size that another machine knows, if neither a report nor the chosen machine has one", () => {
+    const others = [makeSurvivor(2, {}, { size: 3 }), makeSurvivor(3, {}, { size: 5 })];
+    expect(plan([makeSurvivor(1, { index: 101 }, { size: undefined }), ...others]).size).toBe(5);
+    expect(plan([makeSurvivor(1, { index: 101 }, { size: 3 }), ...others]).size).toBe(3);
+  });
 });
 
 it.for<[string, boolean, Machines, PlanOptions]>([
