@@ -198,6 +198,7 @@ function chooseSettleMs(
     return hasMajority(decision.machine, ({ member }) => hasLeader(member))
       ? 0
       : Math.max(waitMs, ELECTION_MS);
+  if (decision.type === "unknown-health") return ELECTION_MS;
   // Machines that have just started need a moment to announce themselves.
   if (decision.type === "no-answer" || (decision.type === "no-source" && decision.sources.length === 0))
     return waitMs;
