@@ -69,7 +69,6 @@ async function runCluster(lab: Lab, kinds: readonly EtcdBinaries[], options: Soa
     Map.groupBy(faults, ({ name }) => name),
     ([name, all]) => `${all.length} ${name}`,
   );
-  console.log(
-    `seed ${seed}: ${operations} operations, ${unheard} of them unheard, are linearizable (${met.join(", ")})`,
-  );
+  const result = `${operations} operations, ${unheard} of them unheard, are linearizable`;
+  console.log(`seed ${seed}: ${result} (${met.join(", ") || "no random faults"})`);
 }

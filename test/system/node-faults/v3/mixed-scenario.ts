@@ -12,6 +12,7 @@ import { getCatchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
 /** Matches the log line of every kind of member. */
 export const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming snapshot/;
+const SENT_SNAPSHOT = /(?:sending|start to send) database snapshot/;
 
 export async function runMixedScenario(
   lab: Lab,
@@ -20,6 +21,7 @@ export async function runMixedScenario(
 ): Promise<void> {
   for (const leading of kinds)
     for (const lagging of kinds.filter((kind) => kind !== leading)) {
+      await restartSnapshotSenders(cluster, leading);
       const leader = await makeLeader(lab, cluster, leading);
       await makeMemberLag(cluster, findMember(cluster, lagging, leader), leading);
     }
@@ -56,6 +58,15 @@ async function makeMemberLag(cluster: Cluster, member: ClusterMember, leading: E
   await cluster.restart(member);
   await cluster.waitForSameTree();
   await member.program.waitForOutput(APPLIED_SNAPSHOT);
+}
+
+/**
+ * Both etcd and the node keep their whole log for 30 s after they have sent a snapshot, so a member that lags would
+ * catch up without one. A restart ends that time.
+ */
+async function restartSnapshotSenders(cluster: Cluster, kind: EtcdBinaries): Promise<void> {
+  for (const member of cluster.filterByKind(kind))
+    if (SENT_SNAPSHOT.test(member.program.output)) await cluster.restart(member);
 }
 
 /** Makes a member of this kind lead. */
