@@ -10,20 +10,24 @@ function recoverBesideLeader(stepsDownAtMs: number): Promise<void> {
   let nowMs = 0;
   const { address } = makeSurvivor(1);
   const survivor: Pick<AgentApi, "inspect"> = {
-    async inspect() {
+    inspect() {
       const role = nowMs < stepsDownAtMs ? "leader" : "no-leader";
-      return makeSurvivor(1, {}, { member: { role, serves: false } });
+      return Promise.resolve(makeSurvivor(1, {}, { member: { role, serves: false } }));
     },
   };
   const gone: Pick<AgentApi, "inspect"> = {
     inspect: () => Promise.reject(new NoAnswerError("a follower", REFUSED)),
+  };
+  const sleep = (ms: number): Promise<void> => {
+    nowMs += ms;
+    return Promise.resolve();
   };
   const io: RecoveryIo = {
     network: {
       connect: (target) => (target === address ? survivor : gone) as AgentApi,
       probePeer: () => Promise.resolve(REFUSED),
     },
-    clock: { now: () => nowMs, date: () => NOW, sleep: async (ms) => void (nowMs += ms) },
+    clock: { now: () => nowMs, date: () => NOW, sleep },
     signal: new AbortController().signal,
     print: () => undefined,
     readHints: () => Promise.resolve({ contacts: [] }),
