@@ -6,6 +6,7 @@ import { getRepeatedly } from "../h2load.ts";
 import { runInParallel, toFrontEndUrl } from "../keep-alive-client.ts";
 import type { Report, Row } from "../report.ts";
 import { createServerFolder, type Run } from "../run.ts";
+import type { Checkout } from "../servers/checkout.ts";
 import type { Etcd } from "../servers/etcd.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
@@ -19,9 +20,9 @@ export function measureTokens(run: Run): Promise<Report> {
   return withBothStores(run, "tokens", grow);
 }
 
-async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
+async function* grow(run: Run, name: string, checkout: Checkout, etcd?: Etcd): AsyncIterable<Row> {
   const database = join(createServerFolder(run, name), etcd === undefined ? "registry.db" : "member/snap/db");
-  let service = await startQuorate(run, name, etcd);
+  let service = await startQuorate(run, name, etcd, checkout);
   for (let stored = 0, tokens = 1000; tokens <= run.tokens; stored = tokens, tokens *= 10) {
     const { url, pids } = service;
     const samples = await runInParallel(SAMPLES, (client) => client.createToken(url));
@@ -31,7 +32,7 @@ async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
     // The restart also empties the caches, so the samples must come from the store.
     await service.stop();
     const start = performance.now();
-    service = await startQuorate(run, name, etcd);
+    service = await startQuorate(run, name, etcd, checkout);
     const startMs = performance.now() - start;
     const moved = samples.map((sample) => toFrontEndUrl(service.url, sample));
     const { put } = await timeRegistrations(SAMPLES, () => Promise.resolve(moved.pop() ?? ""));

@@ -15,6 +15,7 @@ import { GrpcConnection } from "../load/grpc-connection.ts";
 import { readCpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import type { Run } from "../run.ts";
+import type { Checkout } from "../servers/checkout.ts";
 import type { Etcd } from "../servers/etcd.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
@@ -33,10 +34,10 @@ export function measureWaiters(run: Run): Promise<Report> {
   return withBothStores(run, "waiters", grow);
 }
 
-async function* grow(run: Run, name: string, etcd?: Etcd): AsyncIterable<Row> {
-  const holder = await startQuorate(run, name, etcd);
+async function* grow(run: Run, name: string, checkout: Checkout, etcd?: Etcd): AsyncIterable<Row> {
+  const holder = await startQuorate(run, name, etcd, checkout);
   // With etcd, the registrations arrive at another front end.
-  const writer = etcd === undefined ? holder : await startQuorate(run, name, etcd);
+  const writer = etcd === undefined ? holder : await startQuorate(run, name, etcd, checkout);
   for (let waiters = 100; waiters <= run.waiters; waiters *= 10) {
     const wait = waiters > LONG_POLLS_MAX ? openWatches : openPolls;
     const tokens = await runInParallel(waiters / WAITERS_PER_TOKEN, async (client) => {
