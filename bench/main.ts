@@ -12,6 +12,7 @@ import { captureOutput, findProgram, Processes } from "./processes.ts";
 import { formatComparison, formatTable, type Report } from "./report.ts";
 import { printProgress, type Run } from "./run.ts";
 import { saveOverview, saveSubject } from "./save.ts";
+import { findBaseline } from "./servers/checkout.ts";
 import { measureBootstraps } from "./subjects/bootstrap.ts";
 import { measureDns } from "./subjects/dns.ts";
 import { measureEtcdStart } from "./subjects/etcd-start.ts";
@@ -143,6 +144,8 @@ async function main(argv: readonly string[]): Promise<number> {
   process.on("exit", () => rmSync(run.folder, { recursive: true, force: true }));
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(130));
 
+  // An unusable baseline ends the run at once, instead of failing one subject after another.
+  findBaseline(run);
   // Measure the built code, which is what gets published.
   await import("#scripts/build.ts");
   const machine = describeMachine(run.folder);
