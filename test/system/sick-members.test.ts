@@ -59,6 +59,8 @@ interface Illness {
   readonly cause: (patient: Patient) => Promise<void>;
   /** How `quorate status` shows a single ill member, and all of them. */
   readonly health: { readonly one: string; readonly all: string };
+  /** The illness only strikes a member that writes, and the last member has nothing to write once the quorum is lost. */
+  readonly maySpareLastMember?: true;
   /** Must match the only error that `quorate status` finds. */
   readonly problem: RegExp;
   readonly advice: RegExp;
@@ -97,6 +99,7 @@ function listIllnesses(tooOld: EtcdBinaries): readonly Illness[] {
       name: "a full disk",
       cause: ({ disk }) => disk.fill(),
       health: failed,
+      maySpareLastMember: true,
       problem: /space|full/,
       advice: /free/,
       cure: ({ disk }) => disk.empty(),
@@ -156,12 +159,18 @@ async function treat(
     expect({ state, code }).toEqual(
       isEverywhere ? { state: "down", code: 4 } : { state: "degraded", code: 1 },
     );
-    for (const { name, health } of machines) {
+    const maySpare = isEverywhere && illness.maySpareLastMember;
+    const spared = maySpare ? machines.find(({ health }) => health === "no-quorum") : undefined;
+    for (const { name, health } of machines.filter((machine) => machine !== spared)) {
       const isIll = ill.some((patient) => patient.name === name);
       expect(health).toBe(isIll ? illness.health[isEverywhere ? "all" : "one"] : "healthy");
     }
     expect(findings.filter(({ severity }) => severity === "error")).toMatchObject([
-      { problem: expect.stringMatching(illness.problem), advice: expect.stringMatching(illness.advice) },
+      {
+        machines: ill.map(({ name }) => name),
+        problem: expect.stringMatching(illness.problem),
+        advice: expect.stringMatching(illness.advice),
+      },
     ]);
     return true;
   };
