@@ -100,10 +100,13 @@ backups they have. To ask the machines although the variable is set, add --machi
           `warning: the pieces of the backup of ${formatTime(time)} end early, because ${toPrintable(reach.problem)}; \`quorate backup now\` begins a new chain of pieces`,
         );
     const range = findContinuousRange(backups);
-    if (range !== undefined)
+    if (range !== undefined) {
+      const hasEarlier = backups.some(({ time }) => time < range.from);
+      const earlier = hasEarlier ? ", and to the earlier moments in the table" : "";
       printNote(
-        `the cluster can be restored to any moment from ${formatTime(range.from)} to ${formatTime(range.to)}`,
+        `the cluster can be restored to any moment from ${formatTime(range.from)} to ${formatTime(range.to)}${earlier}`,
       );
+    }
     return 0;
   },
 });

@@ -56,6 +56,7 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   ]);
   expect(listed.stderr).toContain("end early, because the pieces with the revisions 13 to 14 are missing");
   expect(listed.stderr).toContain("any moment from 2026-01-31T08:00:03Z to 2026-01-31T08:00:12Z");
+  expect(listed.stderr).toContain("and to the earlier moments in the table");
   expect(fetched.stdout).toBe(
     `Backup of 2026-01-31T08:00:03Z saved at ${latest}, with revision 9 (2026-01-31T08:00:09Z)\n`,
   );
