@@ -103,7 +103,7 @@ export class Access {
   authenticateAdmin(credentials: RequestCredentials): Caller {
     if (this.adminKeys === undefined)
       rejectRequest("admin_disabled", "the admin API is disabled", {
-        advice: "start the service with --admin-key FILE",
+        advice: "start the service with --admin-key FILE, where each line of FILE is NAME KEY",
       });
     return this.#authenticate(
       this.#findAdminName(credentials),

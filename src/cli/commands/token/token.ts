@@ -19,7 +19,7 @@ import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { networks, purge } from "./storage.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
-const HELP = `quorate token: list, inspect, extend and delete discovery tokens
+const HELP = `quorate token: list, show, extend and delete discovery tokens
 
 Usage: quorate token COMMAND [FLAGS]
 
