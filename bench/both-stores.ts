@@ -1,7 +1,7 @@
 /** Repeats a measurement with the registry in SQLite and in etcd. */
 import type { Report, Row } from "./report.ts";
 import { printProgress, type Run } from "./run.ts";
-import { type Checkout, findBaseline, THIS_CHECKOUT } from "./servers/checkout.ts";
+import { type Checkout, listCheckouts } from "./servers/checkout.ts";
 import { type Etcd, findEtcdVersion, startEtcd } from "./servers/etcd.ts";
 
 /**
@@ -14,10 +14,10 @@ export async function withBothStores(
   measure: (run: Run, name: string, checkout: Checkout, etcd?: Etcd) => AsyncIterable<Row>,
 ): Promise<Report> {
   const hasEtcd = findEtcdVersion() !== undefined;
-  const baseline = findBaseline(run);
+  const checkouts = listCheckouts(run);
   const tables = [];
   for (const store of hasEtcd ? ["sqlite", "etcd"] : ["sqlite"]) {
-    for (const checkout of baseline === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, baseline]) {
+    for (const checkout of checkouts) {
       const name = `${subject}-${store}-${checkout.key}`;
       const etcd = store === "etcd" ? await startEtcd(run, name) : undefined;
       const rows: Row[] = [];

@@ -22,6 +22,12 @@ export const THIS_CHECKOUT: Checkout = {
   program: join(import.meta.dirname, "../../bin/quorate"),
 };
 
+/** Returns this checkout, followed by the baseline if there is one. */
+export function listCheckouts(run: Run): readonly Checkout[] {
+  const baseline = findBaseline(run);
+  return baseline === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, baseline];
+}
+
 /**
  * Returns the checkout of `--baseline`, if there is one. Its first command also installs its dependencies.
  * @throws EnvironmentError if the checkout does not run, or runs under another Node than this process.

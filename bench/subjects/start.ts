@@ -4,7 +4,7 @@ import { getRepeatedly } from "../h2load.ts";
 import { readCpuSeconds } from "../processes.ts";
 import type { Report, Row } from "../report.ts";
 import { printProgress, type Run } from "../run.ts";
-import { type Checkout, findBaseline, THIS_CHECKOUT } from "../servers/checkout.ts";
+import { type Checkout, listCheckouts } from "../servers/checkout.ts";
 import { findEtcdVersion, startEtcd } from "../servers/etcd.ts";
 import { readResidentMebibytes } from "../servers/nodes.ts";
 import { startQuorate } from "../servers/quorate.ts";
@@ -16,11 +16,11 @@ const OBSERVED_MS = 60_000;
 
 export async function measureStart(run: Run): Promise<Report> {
   const hasEtcd = findEtcdVersion() !== undefined;
-  const baseline = findBaseline(run);
+  const checkouts = listCheckouts(run);
   const tokens = Math.min(run.tokens, TOKENS_MAX);
   const rows: Row[] = [];
   for (const store of hasEtcd ? ["sqlite", "etcd"] : ["sqlite"]) {
-    for (const checkout of baseline === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, baseline]) {
+    for (const checkout of checkouts) {
       const row = { server: checkout.name, store, ...(await restart(run, checkout, store, tokens)) };
       printProgress(`  start: ${JSON.stringify(row)}`);
       rows.push(row);
