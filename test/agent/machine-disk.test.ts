@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
-import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
+import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { backUpStopped } from "#agent/backup/jobs/replay-jobs.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
@@ -121,6 +121,7 @@ test("a stopped member's backup has the writes that are only in its log", async 
   const store = { location: createTemporaryFolder(), keys: deriveBackupKeys(KEY) };
   const workFolder = createTemporaryFolder();
   const name = await backUpStopped({ ...store, data, workFolder, generation: 1, revision: 2 });
+  expect(await listBackups(store)).toMatchObject([{ name, isOfStoppedMember: true }]);
   const file = join(workFolder, "fetched.db");
   await fetchBackup({ ...store, name, file });
   expect(scanDatabase(file).revision).toBe(3);

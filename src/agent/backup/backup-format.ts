@@ -22,6 +22,7 @@ export interface BackupFormat {
 
 const TIME = /(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
 const POSITION = /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})-/;
+const STOPPED_MARK = "-stopped";
 const MAC_DIGITS = 32;
 
 export interface BackupKeys extends NonNullable<BackupOrigin["keys"]> {
@@ -40,8 +41,8 @@ export function deriveBackupKeys(key: TokenKey): BackupKeys {
 
 /**
  * Creates the format of encrypted backups, which are named
- * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER-MAC.backup`. The MAC lets a reader trust a listing
- * without downloading the files.
+ * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER[-stopped]-MAC.backup`. The MAC lets a reader trust a
+ * listing without downloading the files.
  */
 export function createEncryptedFormat(
   key: TokenKey | BackupKeys,
@@ -50,11 +51,13 @@ export function createEncryptedFormat(
   const prefix = `${kind}-${abbreviateToken(key.token)}-`;
   const keys = "derive" in key ? deriveBackupKeys(key) : key;
   const contentKey = Buffer.from(keys.content, "hex");
-  const formatName = ({ time, generation, revision, lastEntry, clusterId }: BackupInfo): string => {
+  const formatName = (info: BackupInfo): string => {
+    const { time, generation, revision, lastEntry, clusterId } = info;
     // Names in the first version of the format had no term and index.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
-    return `${signName(keys, prefix + formatTimestamp(time) + position)}.backup`;
+    const mark = info.isOfStoppedMember ? STOPPED_MARK : "";
+    return `${signName(keys, prefix + formatTimestamp(time) + position + mark)}.backup`;
   };
   return {
     prefix,
@@ -104,6 +107,13 @@ function parseName(name: string, formatName: BackupFormat["formatName"]): Backup
   if (Number.isNaN(time)) return undefined;
   const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
   const lastEntry = { term: Number(term), index: Number(index) };
-  const info = { time, clusterId, generation: Number(generation), revision: Number(revision), lastEntry };
+  const info = {
+    time,
+    clusterId,
+    generation: Number(generation),
+    revision: Number(revision),
+    lastEntry,
+    ...(name.includes(STOPPED_MARK) && { isOfStoppedMember: true }),
+  };
   return isSameName(name, formatName(info)) ? info : undefined;
 }

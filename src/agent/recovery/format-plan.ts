@@ -22,6 +22,8 @@ import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import { formatTime, getTarget, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
 import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
 
+const MAY_LACK_WRITES =
+  "An earlier restore took this backup from one member's disk, so it also lacks any write that this member had missed.";
 const USERS_GO_BACK =
   "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
 
@@ -166,7 +168,7 @@ export function listPlanWarnings(
       `${author} reported a quorum ${formatAge(now - health.time)} ago. If your outage began before then, the cluster may still be running, so do not continue.`,
     );
   const isFound = decision.sources.some(
-    ({ backup }) => backup !== undefined && backup.time >= (lastBackup ?? 0),
+    ({ backup }) => backup !== undefined && !backup.isOfStoppedMember && backup.time >= (lastBackup ?? 0),
   );
   if (lastBackup !== undefined && !isFound && origin === undefined && machines.length > 0)
     warnings.push(
@@ -233,8 +235,10 @@ function describeLoss(
     return "A majority's logs were compared, so no acknowledged write will be lost, except for keys of the old v2 API.";
   if (origin?.keys !== undefined)
     return "Everything that this cluster holds now WILL BE LOST, including its users.";
-  if (backup !== undefined)
-    return `Every write of the ${formatAge(now - getReach(backup).time)} since then WILL BE LOST, and so will all v2 keys.`;
+  if (backup !== undefined) {
+    const loss = `Every write of the ${formatAge(now - getReach(backup).time)} since then WILL BE LOST, and so will all v2 keys.`;
+    return backup.isOfStoppedMember ? `${loss} ${MAY_LACK_WRITES}` : loss;
+  }
   const age =
     data?.contents === undefined
       ? ""

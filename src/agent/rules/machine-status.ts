@@ -265,6 +265,8 @@ export interface ListedBackup {
   readonly revision: number;
   /** The backup has every write up to this entry. */
   readonly lastEntry: LogPosition;
+  /** See `BackupInfo`. */
+  readonly isOfStoppedMember?: boolean | undefined;
   readonly bytes: number;
   /** How far its pieces lead. Only set if it has any, and if the listing was asked for them. */
   readonly reach?: Reach | undefined;

@@ -290,6 +290,7 @@ export const LISTED_BACKUP = defineObject<ListedBackup>({
   generation: CAPPED_GENERATION,
   revision: COUNT,
   lastEntry: LOG_POSITION,
+  isOfStoppedMember: v.optional(v.boolean()),
   bytes: COUNT,
   reach: v.optional(REACH),
 });

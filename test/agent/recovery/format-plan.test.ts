@@ -23,6 +23,7 @@ import { decide, type Machines, OTHER_CLUSTER, type PlanOptions, plan } from "..
 
 const ONE = [makeSurvivor(1)];
 const BACKUP = listBackups(makeBackup(90));
+const STOPPED_BACKUP = listBackups(makeBackup(90, { isOfStoppedMember: true }));
 
 function showTable(machines: Machines, options: PlanOptions = {}, named: readonly string[] = []) {
   return formatSources(decide(machines, options), makeSurvey(machines, options.silence), named, NOW);
@@ -134,6 +135,13 @@ describe("the sentences of a plan", () => {
     ]);
   });
 
+  it("do not promise that a stopped member's backup has every write up to its time", () => {
+    expect(showPlan([makeMachine(1, STOPPED_BACKUP)], { time: "latest", size: 1 })).toContain(
+      "Every write of the 60 minutes since then WILL BE LOST, and so will all v2 keys. " +
+        "An earlier restore took this backup from one member's disk, so it also lacks any write that this member had missed.",
+    );
+  });
+
   it("say that another cluster's backup replaces everything", () => {
     const [what, ...rest] = showPlan([makeMachine(1, BACKUP)], OTHER_CLUSTER);
     expect(what).toContain("from the other cluster's backup of");
@@ -174,6 +182,7 @@ describe("a plan warns", () => {
       "The cluster reported a backup at 2026-01-31T12:00:00Z, but no machine that has answered finds it.",
     ]);
     expect(warn(machines, { lastBackup: NOW - HOUR_MS })).toEqual([]);
+    expect(warn([makeMachine(1, STOPPED_BACKUP)], { lastBackup: NOW - HOUR_MS })).toHaveLength(1);
     expect(warn(machines, { lastBackup: NOW }, OTHER_CLUSTER)).toEqual([]);
   });
 });

@@ -23,8 +23,6 @@ export interface Backup {
   readonly listed: ListedBackup;
   readonly cluster: Cluster;
   readonly last: Entry;
-  /** Whether a restore has taken it from the log of a stopped member. */
-  readonly isOfStoppedMember: boolean;
   readonly storedAtMs: number;
   isDamaged: boolean;
 }
@@ -36,8 +34,8 @@ export interface Backup {
 export function storeBackup(
   host: Host,
   write: (change: () => void) => void,
-  { cluster, last, isOfStoppedMember }: Pick<Backup, "cluster" | "last" | "isOfStoppedMember">,
-  { generation, revision, time }: Pick<BackupInfo, "generation" | "revision" | "time">,
+  { cluster, last }: Pick<Backup, "cluster" | "last">,
+  { generation, revision, time, isOfStoppedMember }: Omit<BackupInfo, "clusterId" | "lastEntry">,
 ): Backup {
   const { world, backups = [] } = host;
   if (host.has("bucketReadOnly") || world.shouldInject("failedUpload", 250))
@@ -50,9 +48,10 @@ export function storeBackup(
     generation,
     revision,
     lastEntry: { term, index },
+    isOfStoppedMember,
     bytes: 35e6,
   };
-  const backup = { listed, cluster, last, isOfStoppedMember, storedAtMs: world.time.now, isDamaged: false };
+  const backup = { listed, cluster, last, storedAtMs: world.time.now, isDamaged: false };
   write(() => {
     backups.push(backup);
     world.getPieces(backups).noteStored(cluster.id, last.revision);
@@ -92,8 +91,7 @@ export async function keepBackingUp(
       do await sleep(world.random.between(100, 1000));
       while (host.has("bucketHangs") || host.has("backupIsSlow"));
       const write = (change: () => void): void => host.writeDurably(process, change);
-      const source = { cluster, last, isOfStoppedMember: false };
-      own.backup = storeBackup(host, write, source, { ...info, time, revision: last.revision });
+      own.backup = storeBackup(host, write, { cluster, last }, { ...info, time, revision: last.revision });
       return own.backup.listed;
     } finally {
       own.isUnderWay = false;

@@ -171,9 +171,8 @@ export class SimulatedDisk implements Disk {
     signal: AbortSignal,
   ): Promise<string> {
     await this.#work(signal, 1000);
-    const info = { ...committed, time: this.#process.clock().date() };
-    const { cluster, last } = this.#readStopped(undefined);
-    const source = { cluster, last, isOfStoppedMember: true };
+    const info = { ...committed, time: this.#process.clock().date(), isOfStoppedMember: true };
+    const source = this.#readStopped(undefined);
     return storeBackup(this.#host, (change) => this.#write(change), source, info).listed.name;
   }
 

@@ -34,7 +34,7 @@ export async function backUpStopped(input: StoppedBackupInput): Promise<string> 
   const store = await openStore(input);
   return replayLog(data, workFolder, (path, lastEntry) => {
     const clusterId = formatId(readMetadata(getDataPaths(data).wal).clusterId);
-    const info = { time: Date.now(), clusterId, generation, revision, lastEntry };
+    const info = { time: Date.now(), clusterId, generation, revision, lastEntry, isOfStoppedMember: true };
     return store.save(info, readAsSnapshot(path), "all");
   });
 }

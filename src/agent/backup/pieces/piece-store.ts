@@ -228,8 +228,10 @@ interface Chain {
 function selectClosest(backups: readonly ListedBackup[], target: RestoreTarget): readonly ListedBackup[] {
   const early = listBefore(backups, target);
   if (early[0] !== undefined && isWholeBackup(early[0], target)) return [];
-  const other = early.find(({ clusterId }) => clusterId !== early[0]?.clusterId);
-  return early.filter((backup, rank) => rank < CHAINS_MAX.target || backup === other);
+  // A stopped member's backup has no chain, and every failed restore can leave one.
+  const regular = early.filter(({ isOfStoppedMember }) => !isOfStoppedMember);
+  const other = regular.find(({ clusterId }) => clusterId !== regular[0]?.clusterId);
+  return regular.filter((backup, rank) => rank < CHAINS_MAX.target || backup === other);
 }
 
 /** Adds the part of a piece that comes before the target. */

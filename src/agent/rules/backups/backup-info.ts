@@ -20,6 +20,11 @@ export interface BackupInfo {
    * cluster.
    */
   readonly lastEntry: LogPosition;
+  /**
+   * Set if a restore has taken the backup from a stopped member's disk. Any other backup follows a linearizable read, but
+   * this member may have been down or cut off for days, so the backup can lack writes from long before its `time`.
+   */
+  readonly isOfStoppedMember?: boolean | undefined;
 }
 
 /** Placeholders for a backup of the registry, which only has a time. */

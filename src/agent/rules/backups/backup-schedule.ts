@@ -216,9 +216,11 @@ export class BackupSchedule {
     return listed;
   }
 
+  /** Returns this cluster's backups that are known to have every write up to their time. */
   #selectOwn(listed: readonly ListedBackup[]): readonly ListedBackup[] {
     return listed.filter(
-      ({ clusterId, time }) => clusterId === this.#options.clusterId && !this.#failedTimes.includes(time),
+      ({ clusterId, time, isOfStoppedMember }) =>
+        clusterId === this.#options.clusterId && !isOfStoppedMember && !this.#failedTimes.includes(time),
     );
   }
 

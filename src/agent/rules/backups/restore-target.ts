@@ -51,7 +51,23 @@ export function listBefore<T extends ListedBackup>(backups: readonly T[], target
   // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
   const compareHistories = (a: T, b: T): number =>
     b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry) || b.revision - a.revision;
-  return early.toSorted((a, b) => (target.time === "latest" ? compareHistories(a, b) : 0) || b.time - a.time);
+  if (target.time === "latest") return early.toSorted((a, b) => compareHistories(a, b) || b.time - a.time);
+  const closestFirst = early.toSorted((a, b) => b.time - a.time);
+  return omitStale(closestFirst, target);
+}
+
+/**
+ * Leaves out a stopped member's backup if it has older data than the backup before it, unless the operator has given
+ * exactly its time. It would otherwise pass for the cluster's state at that time.
+ */
+function omitStale<T extends ListedBackup>(closestFirst: readonly T[], target: RestoreTarget): T[] {
+  const kept: T[] = [];
+  for (const backup of closestFirst.toReversed()) {
+    const previous = kept.at(-1) ?? backup;
+    const isStale = backup.isOfStoppedMember === true && compareNewestFirst(previous, backup) < 0;
+    if (!isStale || isWholeBackup(backup, target)) kept.push(backup);
+  }
+  return kept.toReversed();
 }
 
 /**
@@ -131,7 +147,9 @@ export function explainShortfall(
   const limit = `the backups only reach ${describeReach(backup)}`;
   if (problem !== undefined) return `${limit}, because ${problem}`;
   if (target.revision !== undefined) return `${limit}, not revision ${target.revision}`;
+  // A stopped member may have missed writes, so only rely on its backup if nothing else tells how far its cluster got.
   const [next] = listed
+    .filter(({ isOfStoppedMember }) => !isOfStoppedMember || revisions.every((each) => each <= revision))
     .filter(
       (each) =>
         each.generation >= backup.generation && each.time > backup.time && isAfterTarget(each, target),
@@ -139,6 +157,7 @@ export function explainShortfall(
     .toSorted(
       (a, b) =>
         Number(a.clusterId !== backup.clusterId) - Number(b.clusterId !== backup.clusterId) ||
+        Number(a.isOfStoppedMember === true) - Number(b.isOfStoppedMember === true) ||
         a.time - b.time,
     );
   if (next !== undefined && next.clusterId !== backup.clusterId)
@@ -174,10 +193,11 @@ export function explainMissedRevision(
 export function findContinuousRange(
   listed: readonly ListedBackup[],
 ): { from: number; to: number } | undefined {
-  const last = findBackup(listed, { time: "latest" });
+  const regular = listed.filter(({ isOfStoppedMember }) => !isOfStoppedMember);
+  const last = findBackup(regular, { time: "latest" });
   if (last === undefined) return undefined;
   let first = last;
-  for (const backup of listed.toSorted(compareNewestFirst)) {
+  for (const backup of regular.toSorted(compareNewestFirst)) {
     const isBefore = backup.clusterId === last.clusterId && backup.time < first.time;
     if (isBefore && getReach(backup).revision >= first.revision) first = backup;
   }

@@ -1,7 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
-import { chooseListed, explainShortfall, findBackup } from "#agent/rules/backups/restore-target.ts";
+import {
+  chooseListed,
+  explainShortfall,
+  findBackup,
+  findContinuousRange,
+} from "#agent/rules/backups/restore-target.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { must } from "#lib/assert.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -225,6 +230,51 @@ test("a time after a cluster's last backup is doubtful if a restore has followed
   expect((await plan(stored, { time: getArrival(70) })).shortfall).toContain(
     "this state may have been replaced",
   );
+});
+
+describe("the backup of a stopped member", () => {
+  const STOPPED = { isOfStoppedMember: true, time: getArrival(30) + 500 };
+
+  test.for([
+    ["the previous backup", 5, 1],
+    ["the previous backup's pieces", 15, 1],
+    ["a recovery", 15, 0],
+  ] as const)("is only restored by its own time if it is behind %s", async ([, revision, generation]) => {
+    const { stored } = await storeChain();
+    const stale = { ...STOPPED, generation, clusterId: `c${generation}` };
+    // Each failed restore leaves such a backup.
+    for (let attempt = 0; attempt < 4; attempt++)
+      await stored.addBackup(revision, { ...stale, time: stale.time + attempt * 1000 });
+    expect(await plan(stored, { time: getArrival(35) })).toMatchObject({ from: 10, revision: 35 });
+    expect(await plan(stored, { time: getArrival(30) })).toMatchObject({ from: revision, revision });
+  });
+
+  test("is restored if it has the newest data", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(45, { isOfStoppedMember: true });
+    for (const target of [LATEST, { time: getArrival(50) }])
+      expect(await plan(stored, target)).toMatchObject({ from: 45, revision: 45 });
+  });
+
+  test("does not make the cluster look idle after the end of a chain", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(40, { ...STOPPED, time: getArrival(55) });
+    const listed = await stored.pieces.addReach(await stored.backups.list(), {});
+    const target = { time: getArrival(50) };
+    const chosen = chooseListed(listed, target, "here", "--time");
+    expect.soft(findContinuousRange(listed)?.to).toBe(getArrival(40));
+    expect.soft(explainShortfall(chosen, listed, target, [58])).toMatch(/has reached revision 58$/);
+    await stored.addBackup(60);
+    expect((await plan(stored, target)).shortfall).toMatch(/reached revision 60$/);
+  });
+
+  test("cannot be renamed to look like a regular backup", async () => {
+    const { stored, files } = await storeChain();
+    const { name } = await stored.addBackup(15, STOPPED);
+    files.set(name.replace("-stopped", ""), Buffer.of());
+    files.delete(name);
+    expect(await stored.backups.list()).toMatchObject([{ revision: 10 }]);
+  });
 });
 
 test("a revision that the backups do not reach is rejected, with one that works", async () => {

@@ -63,9 +63,11 @@ export class ScheduleChecker {
       "old-cluster-stops",
       `${name} begins to back up an old cluster after a newer one`,
     );
+    // A stopped member's backup cannot count, because its data may be of any age.
+    const regular = own.filter(({ listed }) => !listed.isOfStoppedMember);
     // A backup that is too far in the future cannot count, or one wrong clock would stop all backups.
     const futureMs = Math.min(backupIntervalMs, CLOCK_SKEW_MAX_MS);
-    const recent = own.filter(
+    const recent = regular.filter(
       ({ listed }) => info.time - listed.time < backupIntervalMs && listed.time - info.time < futureMs,
     );
     if (recent.length === 0) return false;

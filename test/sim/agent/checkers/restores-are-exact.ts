@@ -32,7 +32,7 @@ export function checkRestored(world: World, recovery: Recovery, backup: Backup, 
     world.states.add(time === undefined ? "recovered from pieces" : "restored pieces");
   if (last !== backup.last && typeof time === "number") world.states.add("restored pieces up to a time");
   if (last !== backup.last && revision !== undefined) world.states.add("restored pieces up to a revision");
-  const hasUnnamedWrites = backup.isOfStoppedMember && last.revision > printedRevision;
+  const hasUnnamedWrites = backup.listed.isOfStoppedMember === true && last.revision > printedRevision;
   if (hasUnnamedWrites) world.reach("excused restore: writes under way");
   world.check(
     last.revision === printedRevision || hasUnnamedWrites,
@@ -67,6 +67,8 @@ export function checkListing(
     "restore-reaches-target",
     `${best.name} reaches revision ${revision} instead of ${expected} for ${JSON.stringify(target)}`,
   );
+  // An operator undoes a restore by giving the second of its backup, even if other backups have newer data.
+  if (best.isOfStoppedMember && toLimit(target) <= best.time) return;
   // With a wrong clock, the times do not say which of two backups is closer to a time.
   if (target.time !== "latest" && world.hasHadWrongClock) return;
   // Two chains can disagree about a time, and the lower revision then wins, unless its watch was held up for longer.

@@ -226,6 +226,49 @@ test(
   }, ALONE),
 );
 
+describe("the backup from a failed restore on a machine that is cut off", () => {
+  /** Returns a function that ends the partition. */
+  async function backUpStaleData({ world, m3, operator, wait, fail }: Script): Promise<() => void> {
+    const heal = world.network.partition(m3, operator);
+    await wait(10);
+    m3.conditions.add("buildFails");
+    await fail({ ...LATEST, confirmGone: () => true });
+    m3.conditions.clear();
+    expect(world.bucket.at(-1)?.listed.isOfStoppedMember).toBe(true);
+    return heal;
+  }
+
+  test(
+    "does not hide the lag",
+    scenario(async (script) => {
+      const { m1, m2, wait } = script;
+      await awaitChain(script);
+      await wait(10);
+      for (const host of [m1, m2]) host.conditions.add("bucketReadOnly");
+      const heal = await backUpStaleData(script);
+      await wait(120);
+      expect(m1.readPieceStatus?.()?.lagMs).toBeGreaterThan(130_000);
+      for (const host of [m1, m2]) host.conditions.clear();
+      heal();
+    }),
+  );
+
+  test(
+    "does not delay the next backup",
+    scenario(
+      async (script) => {
+        const { world } = script;
+        const heal = await backUpStaleData(script);
+        await world.waitFor(() => world.bucket.length === 3, 200_000);
+        const [first = 0, , next = Infinity] = world.bucket.map(({ listed }) => listed.time);
+        expect(next - first).toBeLessThan(105_000);
+        heal();
+      },
+      { backupIntervalMs: 100_000, pieceIntervalMs: 0 },
+    ),
+  );
+});
+
 test(
   "after two days, only the chains of the two newest backups and of held backups stay",
   scenario(
@@ -241,7 +284,7 @@ test(
         await (clockAheadMs === 0 ? operator.backUpNow() : wait(30));
         await wait(12);
       }
-      const running = world.bucket.filter(({ isOfStoppedMember }) => !isOfStoppedMember);
+      const running = world.bucket.filter(({ listed }) => !listed.isOfStoppedMember);
       const hasPieces = running.map((backup) => listPieces(script, backup).length > 0);
       expect(hasPieces).toEqual([true, false, true, true]);
       m1.clockAheadMs = 0;
