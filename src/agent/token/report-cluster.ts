@@ -57,9 +57,10 @@ export function reportCluster(
       throw new RefusedError("token_deleted", "the token was deleted", {
         advice: 'to bring it back, run `quorate adopt --join-url "$QUORATE_JOIN_URL" --endpoints URL`',
       });
+    const kept = memory.report;
     const cluster = await readCluster();
-    const { clusterId } = memory.report ?? cluster;
-    const takeover = decideTakeover(cluster.clusterId, lineage?.(), memory.report);
+    const { clusterId } = kept ?? cluster;
+    const takeover = decideTakeover(cluster.clusterId, lineage?.(), kept);
     if (clusterId !== cluster.clusterId && takeover === undefined)
       throw new RefusedError(
         "other_cluster",
@@ -70,7 +71,7 @@ export function reportCluster(
         },
       );
     const next = {
-      ...buildNextReport(cluster, memory.report, state?.report, state?.descriptor),
+      ...buildNextReport(cluster, kept, state?.report, state?.descriptor),
       ...takeover,
     };
     const isShown = isReportCurrent(state?.report, next);
@@ -83,6 +84,9 @@ export function reportCluster(
     if (!hasChanged && !state?.isReportDue) return "current";
     if (!maySend && takeover === undefined) return hasChanged ? "needed" : "due";
     const content = { ...next, ...(await watch?.collectFindings(cluster, next)), time: date() };
+    // Other parts of the agent read the token too. Do not rely on the service to reject a report that we know is outdated.
+    if (memory.report !== kept)
+      throw new RefusedError("report_stale", "a newer report has arrived while this one was being prepared");
     const { report } = await token.post(content).catch((error: unknown) => explainLoss(error, next));
     void memory.keep(report);
     return "sent";

@@ -221,6 +221,35 @@ test("a reporter that loses against another reads the members again", async () =
   expect(joinReportedNames(token)).toBe("abe");
 });
 
+test.for(["members", "health"])(
+  "a reporter starts again if its machine learns of a newer report while it reads the %s",
+  async (step) => {
+    const { token, memory } = await start();
+    const old = token.report;
+    let view = makeView("abd");
+    const overtake = async (current: string): Promise<void> => {
+      if (current !== step || token.accepted.length > 1) return;
+      view = makeView("abe");
+      await adopt(token, view);
+      await memory.keep((await token.read()).report);
+      // A service that has gone back to an older report does not reject the outdated one.
+      if (step === "health") token.report = old;
+    };
+    const readCluster = async () => {
+      const read = view;
+      await overtake("members");
+      return read;
+    };
+    const watch = {
+      observe: () => overtake("health"),
+      hasNews: () => false,
+      collectFindings: () => Promise.resolve({}),
+    };
+    await reportCluster({ token, memory, readCluster, watch, date: Date.now });
+    expect(joinReportedNames(token)).toBe("abe");
+  },
+);
+
 test("a damaged or unwritable report file does not stop the reports", async () => {
   const directory = createTemporaryFolder();
   writeFileSync(join(directory, REPORT_FILE), "{");
