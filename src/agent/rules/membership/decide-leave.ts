@@ -58,12 +58,14 @@ export function decideLeave(goal: LeaveGoal, seen: LeaderSurvey, isUrgent: boole
   const [successor] = healthy;
   if (successor === undefined || !isMajority(healthy.length, others.length))
     return { type: "reject", reason: explainQuorumLoss(member, others, healthy) };
+  const hasSpareVote = isMajority(healthy.length, others.length + 1);
   // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
   // that promotion.
   const isLearnerLost = learner !== undefined && learner.name !== "" && !seen.healthy.has(learner.id);
-  if (isLearnerLost && !isMajority(healthy.length, others.length + 1))
-    return { type: "remove", member: learner };
-  if (member.id === seen.leaderId && !isUrgent) return { type: "elect", member: successor };
+  if (isLearnerLost && !hasSpareVote) return { type: "remove", member: learner };
+  // A removed leader may stop before the others learn of the commit. They then still count it as a voter in the election.
+  const maySkipHandover = isUrgent && hasSpareVote;
+  if (member.id === seen.leaderId && !maySkipHandover) return { type: "elect", member: successor };
   return { type: "remove", member };
 }
 

@@ -47,9 +47,16 @@ test.for([
 });
 
 test("an urgent removal waits for neither a learner nor a new leader, but keeps the quorum", () => {
-  expect(decide({ id: "1" }, "a* b c+", true)).toBe("remove a");
+  expect(decide({ id: "1" }, "a* b c d+", true)).toBe("remove a");
   expect(decide({ id: "1" }, "a* b c-", true)).toMatch(/^reject/);
 });
+
+test.for(["a* b", "a* b c+", "a* b c d-"])(
+  "even an urgent removal from %s moves the leadership, because the others might not manage an election",
+  (members) => {
+    expect(decide({ id: "1" }, members, true)).toBe("elect b");
+  },
+);
 
 test.for([
   ["a b* c!", "remove c"],
