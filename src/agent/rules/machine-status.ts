@@ -307,8 +307,10 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
   const serves = isServing(member) && !isLearner;
   // An agent of version 0.4 does not follow the progress of a start.
   const isAdvancing = member?.isAdvancing ?? member?.role === "starting";
+  // Such a member answers at its peer port, but its agent cannot ask it more, for example because of a certificate.
+  const isUnreadable = member?.role === "unknown" && member.cluster !== undefined;
   // The last failure no longer explains a member that is known to have got past its start. It has another problem.
-  const isPastStart = member?.serves === false && !isAdvancing;
+  const isPastStart = (member?.serves === false || isUnreadable) && !isAdvancing;
   return {
     answers: true,
     hasFailed: activity.type === "failed" || (failure !== undefined && !serves && !isPastStart),

@@ -382,6 +382,15 @@ describe("the status of a cluster without a leader", () => {
     }
   });
 
+  it("a member that runs again has not failed just because its agent cannot read it", () => {
+    const failure = { problem: "killed by SIGKILL", advice: "see the log", attempts: 1, forMs: 9000 };
+    const fault = { problem: "its certificate has expired", advice: "renew it" };
+    const member = { role: "unknown", fault, cluster: REPORT } as const;
+    const { state, rows } = evaluate([1, 2, 3].map((n) => answer(n, { member, failure })));
+    expect(rows.map(({ health }) => health)).toEqual(["unknown", "unknown", "unknown"]);
+    expect(state).not.toBe("down");
+  });
+
   it("shows the members' own error once if all of them have failed, and none of its effects", () => {
     const failure = { problem: "unknown flag -x", advice: "correct it", attempts: 3, forMs: 9000 };
     const faults = [{ kind: "backup", problem: "no member" }] as const;
