@@ -51,14 +51,15 @@ export function listBefore<T extends ListedBackup>(backups: readonly T[], target
   // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
   const compareHistories = (a: T, b: T): number =>
     b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry) || b.revision - a.revision;
-  if (target.time === "latest") return early.toSorted((a, b) => compareHistories(a, b) || b.time - a.time);
-  const closestFirst = early.toSorted((a, b) => b.time - a.time);
+  const closestFirst = early.toSorted(
+    (a, b) => (target.time === "latest" ? compareHistories(a, b) : 0) || b.time - a.time,
+  );
   return omitStale(closestFirst, target);
 }
 
 /**
  * Leaves out a stopped member's backup if it has older data than the backup before it, unless the operator has given
- * exactly its time. It would otherwise pass for the cluster's state at that time.
+ * exactly its time. It would otherwise pass for a later state, and hide the other backup and its pieces.
  */
 function omitStale<T extends ListedBackup>(closestFirst: readonly T[], target: RestoreTarget): T[] {
   const kept: T[] = [];

@@ -249,6 +249,12 @@ describe("the backup of a stopped member", () => {
     expect(await plan(stored, { time: getArrival(30) })).toMatchObject({ from: revision, revision });
   });
 
+  test("does not hide the latest pieces if its log is ahead of its database", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(9, { ...STOPPED, lastEntry: { term: 2, index: 12 } });
+    expect(await plan(stored, LATEST)).toMatchObject({ from: 10, revision: 40 });
+  });
+
   test("is restored if it has the newest data", async () => {
     const { stored } = await storeChain();
     await stored.addBackup(45, { isOfStoppedMember: true });
