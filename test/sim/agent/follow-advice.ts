@@ -64,7 +64,10 @@ function followFailureAdvice(host: Host): void {
   const { advice, flags } = host;
   host.advice = "";
   const [, minor] = /install etcd (3\.\d)/.exec(advice) ?? [];
-  if (minor !== undefined) host.version = `${minor}.30`;
+  if (minor !== undefined) {
+    host.version = `${minor}.30`;
+    host.versionChangedAtMs = host.world.time.now;
+  }
   // The flag may be set already, because the agent only reads it at its start.
   if (!advice.includes("set --rejoin")) return;
   flags.rejoin = true;

@@ -118,6 +118,8 @@ export class ScheduleChecker {
     );
     const answers =
       isKnown === true &&
+      // An agent only asks the other members, so it does not hear of a chain on a copy of its own disk.
+      member.id !== this.#member.id &&
       member.isActive &&
       !other.has("expired") &&
       world.network.hasRoute(host, other, "agent");

@@ -35,19 +35,23 @@ export function checkLag({ host, data: { cluster } }: EtcdMember, { lagMs }: Pie
 /** Call this once the cluster has healed. */
 export async function checkChains(world: World): Promise<void> {
   if (world.settings.pieceIntervalMs === 0 || world.settings.backups === "none") return;
-  await world.waitFor(() => findChainProblem(world) === undefined, REPAIR_MS);
-  const problem = findChainProblem(world);
-  world.check(problem === undefined, "chains-continue", `${problem}`);
+  const untilMs = world.time.now + REPAIR_MS;
+  // Check one machine at a time. With five destinations and frequent backups, one of them may always be changing chains.
+  for (const host of world.hosts) {
+    await world.waitFor(() => findChainProblem(world, [host]) === undefined, untilMs - world.time.now);
+    const problem = findChainProblem(world, [host]);
+    world.check(problem === undefined, "chains-continue", `${problem}`);
+  }
   if (world.clusters.length === 1 && !world.hasHadWrongClock) await checkPlan(world);
 }
 
 /** Describes what is still wrong with continuous backup. */
-export function findChainProblem(world: World): string | undefined {
+export function findChainProblem(world: World, hosts = world.hosts): string | undefined {
   const { pieceIntervalMs } = world.settings;
   const [leader] = world.leaders;
   if (leader === undefined) return "no cluster serves";
   const { cluster } = leader.data;
-  for (const host of world.hosts) {
+  for (const host of hosts) {
     const { name, member, backups = [] } = host;
     if (!member?.serves || member.data.cluster !== cluster || host.backups === undefined) continue;
     // After a split, the other side's backups may be ahead, and the schedule then rightly does not begin.
