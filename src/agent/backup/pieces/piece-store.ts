@@ -90,8 +90,9 @@ export class PieceStore {
     if (target === undefined) return withReach();
     // Read the closest backup's chain first. That can only shorten its reach, so another may be the best one afterwards.
     const findUnread = (): Chain | undefined => {
-      const names = [relevant[0], findBackup(withReach(), target)].map((backup) => backup?.name ?? "");
-      return readsPieces ? names.map((name) => unread.get(name)).find(Boolean) : undefined;
+      const best = findBackup(withReach(), target);
+      if (!readsPieces || best === undefined || isWholeBackup(best, target)) return undefined;
+      return unread.get(relevant[0]?.name ?? "") ?? unread.get(best.name);
     };
     for (let chain = findUnread(); chain !== undefined; chain = findUnread()) {
       unread.delete(chain.backup.name);
@@ -226,8 +227,7 @@ interface Chain {
 
 /** Also selects the closest backup of the cluster before, because the closest one may only come from a copy of that. */
 function selectClosest(backups: readonly ListedBackup[], target: RestoreTarget): readonly ListedBackup[] {
-  const early = listBefore(backups, target);
-  if (early[0] !== undefined && isWholeBackup(early[0], target)) return [];
+  const early = listBefore(backups, target).filter((backup) => !isWholeBackup(backup, target));
   // A stopped member's backup has no chain, and every failed restore can leave one.
   const regular = early.filter(({ isOfStoppedMember }) => !isOfStoppedMember);
   const other = regular.find(({ clusterId }) => clusterId !== regular[0]?.clusterId);

@@ -96,7 +96,13 @@ export function findBackup<T extends ListedBackup>(
       backup === lowest ||
       (backup.revision <= closest.revision && (lowest === undefined || getReach(backup).revision <= limit)),
   );
-  return usable.toSorted((a, b) => getRevision(b) - getRevision(a))[0];
+  // A stopped member's backup can have a few writes beyond its revision.
+  const compareExactness = target.revision === undefined ? () => 0 : compareRegularFirst;
+  return usable.toSorted((a, b) => getRevision(b) - getRevision(a) || compareExactness(a, b))[0];
+}
+
+function compareRegularFirst(a: ListedBackup, b: ListedBackup): number {
+  return Number(a.isOfStoppedMember === true) - Number(b.isOfStoppedMember === true);
 }
 
 /** Returns undefined if a restore of the backup needs no piece. */
@@ -128,7 +134,8 @@ export function isNamed(backup: ListedBackup, { time, revision }: RestoreTarget)
 
 /** Describes the state that a restore of the backup produces, such as `revision 812 (2026-01-31T08:09:00Z)`. */
 export function describeReach(backup: ListedBackup): string {
-  return `revision ${getReach(backup).revision} (${formatTime(getReachTime(backup))})`;
+  const origin = backup.isOfStoppedMember ? ", from a stopped member that may have been behind" : "";
+  return `revision ${getReach(backup).revision} (${formatTime(getReachTime(backup))}${origin})`;
 }
 
 /**
@@ -148,9 +155,10 @@ export function explainShortfall(
   const limit = `the backups only reach ${describeReach(backup)}`;
   if (problem !== undefined) return `${limit}, because ${problem}`;
   if (target.revision !== undefined) return `${limit}, not revision ${target.revision}`;
-  // A stopped member may have missed writes, so only rely on its backup if nothing else tells how far its cluster got.
+  // A stopped member may have missed writes. Ignore its backup if that is evident, and otherwise prefer a regular one.
+  const highest = Math.max(revision, ...revisions);
   const [next] = listed
-    .filter(({ isOfStoppedMember }) => !isOfStoppedMember || revisions.every((each) => each <= revision))
+    .filter((each) => !each.isOfStoppedMember || each.revision >= highest)
     .filter(
       (each) =>
         each.generation >= backup.generation && each.time > backup.time && isAfterTarget(each, target),
@@ -158,12 +166,12 @@ export function explainShortfall(
     .toSorted(
       (a, b) =>
         Number(a.clusterId !== backup.clusterId) - Number(b.clusterId !== backup.clusterId) ||
-        Number(a.isOfStoppedMember === true) - Number(b.isOfStoppedMember === true) ||
+        compareRegularFirst(a, b) ||
         a.time - b.time,
     );
   if (next !== undefined && next.clusterId !== backup.clusterId)
     return `${limit}; the next backup is from after a restore or a recovery, so by your time this state may have been replaced`;
-  const known = next?.revision ?? Math.max(0, ...revisions);
+  const known = next?.revision ?? highest;
   if (known <= revision) return undefined;
   const when = next === undefined ? "has" : `had by ${formatTime(next.time)}`;
   return `${limit}, while the cluster ${when} reached revision ${known}`;

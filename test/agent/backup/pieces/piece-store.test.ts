@@ -3,6 +3,7 @@ import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import {
   chooseListed,
+  describeReach,
   explainShortfall,
   findBackup,
   findContinuousRange,
@@ -173,6 +174,15 @@ test("no listed backup reaches beyond the target, in case the plan cannot use th
   expect(listed.map(({ reach }) => reach?.revision)).toEqual([25, 30]);
 });
 
+test("a backup's own time needs no piece, but the earlier pieces remain a fallback in case it is damaged", async () => {
+  const { stored } = await storeChain();
+  const named = await stored.addBackup(30);
+  await stored.addPiece(named, 31, 40);
+  const query = { target: { time: named.time }, readsPieces: true };
+  const listed = await stored.pieces.addReach(await stored.backups.list(), query);
+  expect(listed.map(({ reach }) => reach?.revision)).toEqual([undefined, 30]);
+});
+
 test("a moment between the end of a chain and the next backup is out of reach, unless the cluster was idle", async () => {
   const [busy, idle] = await Promise.all([storeChain(), storeChain()]);
   await busy.stored.addBackup(60);
@@ -272,6 +282,31 @@ describe("the backup of a stopped member", () => {
     expect.soft(explainShortfall(chosen, listed, target, [58])).toMatch(/has reached revision 58$/);
     await stored.addBackup(60);
     expect((await plan(stored, target)).shortfall).toMatch(/reached revision 60$/);
+  });
+
+  test.for([
+    [15, true],
+    [40, false],
+  ] as const)(
+    "with revision %i leaves a doubt about the time before a restore: %s",
+    async ([revision, warns]) => {
+      const { stored } = await storeChain();
+      await stored.addBackup(revision, { ...STOPPED, time: getArrival(80) });
+      await stored.addBackup(2e12, { clusterId: "c2", generation: 2, time: getArrival(90) });
+      const { shortfall } = await plan(stored, { time: getArrival(70) });
+      expect(shortfall !== undefined).toBe(warns);
+    },
+  );
+
+  test("is not used for a revision that the pieces reach, because it may hold later writes", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(30, STOPPED);
+    expect(await plan(stored, { ...LATEST, revision: 30 })).toMatchObject({ from: 10, revision: 30 });
+  });
+
+  test("is never described by its time alone", async () => {
+    const { stored } = await storeChain();
+    expect(describeReach(await stored.addBackup(15, STOPPED))).toContain("may have been behind");
   });
 
   test("cannot be renamed to look like a regular backup", async () => {
