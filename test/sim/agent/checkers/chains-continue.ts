@@ -35,10 +35,11 @@ export function checkLag({ host, data: { cluster } }: EtcdMember, { lagMs }: Pie
 /** Call this once the cluster has healed. */
 export async function checkChains(world: World): Promise<void> {
   if (world.settings.pieceIntervalMs === 0 || world.settings.backups === "none") return;
-  const untilMs = world.time.now + REPAIR_MS;
-  // Check one machine at a time. With five destinations and frequent backups, one of them may always be changing chains.
+  await world.waitFor(() => findChainProblem(world) === undefined, REPAIR_MS);
+  // With five destinations and frequent backups, one of them may always be changing chains, so let each finish that.
+  const changeMs = world.settings.pieceIntervalMs + DELAY_MS;
   for (const host of world.hosts) {
-    await world.waitFor(() => findChainProblem(world, [host]) === undefined, untilMs - world.time.now);
+    await world.waitFor(() => findChainProblem(world, [host]) === undefined, changeMs);
     const problem = findChainProblem(world, [host]);
     world.check(problem === undefined, "chains-continue", `${problem}`);
   }
