@@ -61,6 +61,8 @@ interface Illness {
   readonly health: { readonly one: string; readonly all: string };
   /** The illness only strikes a member that writes, and the last member has nothing to write once the quorum is lost. */
   readonly maySpareLastMember?: true;
+  /** A member that notices the loss of its leader before the illness strikes looks sound, so the error does not name it. */
+  readonly mayHideInFollowers?: true;
   /** Must match the only error that `quorate status` finds. */
   readonly problem: RegExp;
   readonly advice: RegExp;
@@ -91,6 +93,7 @@ function listIllnesses(tooOld: EtcdBinaries): readonly Illness[] {
       name: "a hung disk",
       cause: ({ disk }) => disk.freeze(),
       health: { one: "stuck", all: "no-quorum" },
+      mayHideInFollowers: true,
       problem: /./,
       advice: /disk/,
       cure: ({ disk }) => disk.thaw(),
@@ -165,9 +168,12 @@ async function treat(
       const isIll = ill.some((patient) => patient.name === name);
       expect(health).toBe(isIll ? illness.health[isEverywhere ? "all" : "one"] : "healthy");
     }
+    const names = ill.map(({ name }) => name);
+    const someNames: unknown = expect.arrayContaining([expect.toBeOneOf(names)]);
+    const mayHide = isEverywhere && illness.mayHideInFollowers;
     expect(findings.filter(({ severity }) => severity === "error")).toMatchObject([
       {
-        machines: ill.map(({ name }) => name),
+        machines: mayHide ? someNames : names,
         problem: expect.stringMatching(illness.problem),
         advice: expect.stringMatching(illness.advice),
       },

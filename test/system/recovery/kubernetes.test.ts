@@ -61,7 +61,7 @@ test("kube-apiserver and the controllers that watch it keep working across a rec
     async () => {
       const { output } = await fleet.run("backup", "list", `--join-url=${fleet.url}`);
       return (
-        Date.parse(/any moment from \S+ to (\S+)/.exec(output)?.[1] ?? "") > Date.parse(moment) + 1000 ||
+        Date.parse(/any moment from \S+ to (\S+Z)/.exec(output)?.[1] ?? "") > Date.parse(moment) + 1000 ||
         undefined
       );
     },
