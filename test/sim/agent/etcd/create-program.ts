@@ -62,7 +62,7 @@ export function createProgram(host: Host, process: Process): MemberProgram {
       if (minor < data.cluster.minorVersion) return failToStart(process, "cluster cannot be downgraded");
       host.note(`etcd starts as ${data.memberId} of ${data.cluster.id}`);
       data.cluster.hasRunCopy ||= data.isCopy;
-      const member = new EtcdMember(host, process, data);
+      const member = new EtcdMember(host, process, data, version);
       host.member = member;
       if (countFreezes(host) > freezes) member.killDueAtMs = world.time.now;
       if (liftsQuota) member.quotaBytes = undefined;

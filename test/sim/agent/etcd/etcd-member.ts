@@ -56,11 +56,11 @@ export class EtcdMember implements MemberProcess {
   #snapshotBytes = 0;
   #contactAtMs = 0;
 
-  constructor(host: Host, agent: Process, data: Data) {
+  constructor(host: Host, agent: Process, data: Data, version: string) {
     const { promise, resolve } = Promise.withResolvers<MemberExit>();
     this.host = host;
     this.data = data;
-    this.version = host.version;
+    this.version = version;
     this.quotaBytes = host.world.settings.quotaBytes;
     this.exited = promise;
     this.#onExit = resolve;
