@@ -96,7 +96,7 @@ export function findBackup<T extends ListedBackup>(
       backup === lowest ||
       (backup.revision <= closest.revision && (lowest === undefined || getReach(backup).revision <= limit)),
   );
-  // A stopped member's backup can have a few writes beyond its revision.
+  // A stopped member's backup can have a few writes beyond its revision, so avoid it for an exact revision.
   const compareExactness = target.revision === undefined ? () => 0 : compareRegularFirst;
   return usable.toSorted((a, b) => getRevision(b) - getRevision(a) || compareExactness(a, b))[0];
 }

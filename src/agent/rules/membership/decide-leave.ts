@@ -58,6 +58,7 @@ export function decideLeave(goal: LeaveGoal, seen: LeaderSurvey, isUrgent: boole
   const [successor] = healthy;
   if (successor === undefined || !isMajority(healthy.length, others.length))
     return { type: "reject", reason: explainQuorumLoss(member, others, healthy) };
+  // Whether the healthy members would still be a majority with one more voter that does not vote.
   const hasSpareVote = isMajority(healthy.length, others.length + 1);
   // Remove a dead learner first if its promotion would cost the others their quorum. A paused machine may still deliver
   // that promotion.
