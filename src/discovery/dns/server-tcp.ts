@@ -50,6 +50,8 @@ export const TCP_LIMITS: Omit<TcpLimits, "connectionsMax"> = {
  * take all connections.
  */
 const TCP_NETWORK_FACTOR = 4;
+/** Reading pauses at this many unsent bytes. It is low, because a short reply takes many times its length in memory. */
+const UNSENT_BYTES_MAX = 4096;
 
 export type TcpConnections = FairPool<TcpConnection>;
 
@@ -79,7 +81,8 @@ export class TcpServer {
     this.#shared = { limits, answer, onError, connections: new Set(), byClient };
     this.#clients = new PerClientLimit(limits.connectionsPerClientMax, TCP_NETWORK_FACTOR);
     this.#idleTimer = setInterval(() => this.#closeIdle(), Math.ceil(limits.idleMs / 10)).unref();
-    this.server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+    const options = { allowHalfOpen: true, noDelay: true, highWaterMark: UNSENT_BYTES_MAX };
+    this.server = createServer(options, (socket) => this.#accept(socket));
   }
 
   get connections(): number {
@@ -287,7 +290,8 @@ export function frame(message: Uint8Array): Buffer {
     message.length <= MESSAGE_BYTES_MAX,
     () => `a DNS message of ${message.length} bytes cannot be framed`,
   );
-  const framed = Buffer.allocUnsafe(2 + message.length);
+  // A pooled buffer would keep its whole block alive while it waits for the client.
+  const framed = Buffer.allocUnsafeSlow(2 + message.length);
   framed.writeUInt16BE(message.length, 0);
   framed.set(message, 2);
   return framed;

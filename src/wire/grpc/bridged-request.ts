@@ -226,9 +226,7 @@ class ResponseReader {
   /** @returns the number of bytes read. */
   #readData(piece: Buffer): number {
     this.#bytesLeft -= piece.length;
-    // A small piece that waits for the client would keep a whole block of Node's buffer pool alive.
-    const isView = piece.length * 2 < piece.buffer.byteLength;
-    this.#stream.connection.sender.sendData(this.#stream, isView ? new Uint8Array(piece) : piece);
+    this.#stream.connection.sender.sendData(this.#stream, piece);
     return piece.length;
   }
 

@@ -1,6 +1,6 @@
 /** DNS over TCP: the behaviour that RFC 7766 requires, and the limits on abusive clients. */
 import { once } from "node:events";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { TCP_LIMITS, type TcpHandler, type TcpLimits, TcpServer } from "#discovery/dns/server-tcp.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
@@ -308,4 +308,20 @@ test("a pipelining client gets only a few slow answers in each turn of the event
   client.write(...Array.from({ length: 100 }, (_value, i) => numberedMessage(i)));
   for (let i = 0; i < 100; i++) await client.next();
   expect(most).toBeLessThanOrEqual(10);
+});
+
+test("only a few short replies wait for a client that does not read, and they keep no shared buffer alive", async () => {
+  const { tcp, open } = await serve(echo);
+  const accepted = once(tcp.server, "connection");
+  const client = await open();
+  const [socket] = (await accepted) as [Socket];
+  // A corked socket keeps its writes, as it does when the kernel's buffer is full.
+  socket.cork();
+  const write = vi.spyOn(socket, "write");
+  client.write(...Array.from({ length: 5000 }, (_value, i) => numberedMessage(i)));
+  await expect.poll(() => socket.writableNeedDrain).toBe(true);
+  expect.soft(write.mock.calls.length).toBeLessThan(300);
+  expect(write.mock.calls.every(([reply]) => (reply as Buffer).buffer.byteLength === reply.length)).toBe(
+    true,
+  );
 });

@@ -83,6 +83,10 @@ export class Http2Connection implements FrameContext, StreamHost {
   #isPaused = false;
   #isWaitingForTurn = false;
   readonly #takeTurn = (): boolean => this.lane.takeTurn();
+  /** Sends the output that has waited for a write. The socket does not emit `drain` after a short write. */
+  readonly #onWritten = (): void => {
+    if (this.socket.writableLength === 0 && this.sender.output.pendingBytes > 0) this.#handleDrain();
+  };
   #headBytes = 0;
   /** While draining, open streams may finish but new ones are not served. */
   #state: "open" | "draining" | "closed" = "open";
@@ -272,7 +276,9 @@ export class Http2Connection implements FrameContext, StreamHost {
     try {
       do {
         sender.pump();
-        sender.output.flush(socket);
+        // Only one write is in flight, because each keeps a whole slab, even if the client's window allows just one byte.
+        if (socket.writableLength > 0) break;
+        sender.output.flush(socket, this.#onWritten);
       } while (sender.output.pendingBytes > 0 || (sender.canPump && this.#maySendMore()));
     } catch (error) {
       this.#abort(error);
@@ -281,10 +287,10 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.#isFlushScheduled = false;
     this.#meter?.update();
     this.#receiveMeter?.update();
+    // TLS reports completed writes late, so unsent bytes alone do not promise the `#handleDrain` that ends a pause.
+    const expectsDrain = socket.writableNeedDrain || sender.output.pendingBytes > 0;
     if (socket.writableLength === 0) guard.markDrained();
-    // Pause only if the socket is really full. TLS reports completed writes late, and a socket that was never full does
-    // not emit the `drain` event that would end the pause.
-    else if (guard.isBacklogged && socket.writableNeedDrain && !this.#isPaused) {
+    else if (guard.isBacklogged && expectsDrain && !this.#isPaused) {
       this.#isPaused = true;
       socket.pause();
     }

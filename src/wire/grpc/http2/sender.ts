@@ -73,7 +73,7 @@ export class Sender {
     return this.#queuedBytes;
   }
 
-  /** Whether data must wait for the socket's `drain` event. */
+  /** Whether data must wait until the socket has finished its write. */
   get isCongested(): boolean {
     return this.#socket.writableLength + this.output.pendingBytes >= SOCKET_BYTES_MAX;
   }
@@ -113,13 +113,13 @@ export class Sender {
       this.output.writeBytes(message);
     } else {
       this.#queue(stream, buildMessagePrefix(flag, length));
-      for (const piece of isWhole ? [message] : message.list) this.#queue(stream, piece);
+      for (const piece of isWhole ? [unpin(message)] : message.list) this.#queue(stream, piece);
     }
   }
 
   /** Queues raw data. `bytes` must not change until they have been sent. */
   sendData(stream: OutStream, bytes: Uint8Array): void {
-    if (!stream.out.isOver) this.#queue(stream, bytes);
+    if (!stream.out.isOver) this.#queue(stream, unpin(bytes));
   }
 
   /** Ends the stream after its queued output. */
@@ -304,12 +304,12 @@ export class Sender {
     const { length } = block;
     if (length <= this.#frameBytesMax) {
       this.output.writeFrameHeader(FrameType.headers, flags | FrameFlag.endHeaders, streamId, length);
-      this.output.writeBytes(length < 4096 ? block : block.slice());
+      this.output.writeBytes(block);
       return;
     }
     let type: number = FrameType.headers;
     for (let at = 0; at < length; at += this.#frameBytesMax) {
-      const piece = block.slice(at, at + this.#frameBytesMax);
+      const piece = block.subarray(at, at + this.#frameBytesMax);
       const isLast = at + piece.length === length;
       const flagsHere = (type === FrameType.headers ? flags : 0) | (isLast ? FrameFlag.endHeaders : 0);
       this.output.writeFrameHeader(type, flagsHere, streamId, piece.length);
@@ -322,6 +322,11 @@ export class Sender {
 /** The five bytes before a gRPC message. @param flag 1 if the message is compressed. */
 export const buildMessagePrefix = (flag: number, length: number): Uint8Array =>
   Uint8Array.of(flag, length >>> 24, length >>> 16, length >>> 8, length);
+
+/** Copies a small view, because it would keep a whole block of a buffer pool alive while it waits for the client. */
+function unpin(bytes: Uint8Array): Uint8Array {
+  return bytes.length * 2 < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes;
+}
 
 /** A piece stays in memory until its last byte has been sent. */
 function getMemoryCost(piece: Uint8Array): number {

@@ -1,6 +1,7 @@
 /** A connection on its own: how it writes, waits, drains and ends. */
 import { gzipSync } from "node:zlib";
 import { beforeEach, expect, test, vi } from "vitest";
+import { must } from "#lib/assert.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
@@ -14,7 +15,9 @@ import {
   HELLO,
   headers,
   message,
+  rstStream,
   settings,
+  windowUpdate,
 } from "../support/frames.ts";
 import { accept, Pipe } from "../support/pipe.ts";
 import { getFrameErrorCode } from "../support/raw-client.ts";
@@ -327,4 +330,65 @@ test("a call that the scheduler rejects gets ResourceExhausted with a retry time
     "grpc-retry-pushback-ms",
     "3000",
   ]);
+});
+
+/** Opens a call whose response waits, because the client has given it no window. */
+async function openWithoutWindow(payload: Buffer): Promise<Pipe> {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, settings([Setting.initialWindowSize, 0]), call(1, "Echo", payload));
+  await pipe.settle();
+  return pipe;
+}
+
+test("tiny frames for a client that does not read are collected, and sent once it reads", async () => {
+  const payload = Buffer.alloc(995, "abc");
+  const pipe = await openWithoutWindow(payload);
+  const write = vi.spyOn(pipe.connection.socket, "write");
+  pipe.stall();
+  for (let n = 0; n < 1000; n++) {
+    pipe.receive(windowUpdate(1, 1));
+    await pipe.settle();
+  }
+  expect(write.mock.calls.length).toBe(1);
+  pipe.read();
+  await pipe.settle();
+  const parts = pipe.seen.filter(({ type }) => type === "data").map((seen) => seen.payload);
+  expect(Buffer.concat(parts)).toEqual(message(payload));
+  expect(pipe.seen.at(-1)).toMatchObject({ type: "headers", isLast: true });
+});
+
+test("an unread frame of a stream that was reset does not keep the whole response in memory", async () => {
+  const pipe = new Pipe({ accept });
+  pipe.receive(HELLO, settings([Setting.initialWindowSize, 0]), headers(1, grpcHeaders("Echo")));
+  await pipe.settle();
+  const { socket, sender, streams } = pipe.connection;
+  const response = new Uint8Array(1_000_000);
+  for (const stream of streams.values()) sender.sendMessage(stream, 0, response);
+  const write = vi.spyOn(socket, "write");
+  pipe.stall();
+  pipe.receive(windowUpdate(1, 8000));
+  await pipe.settle();
+  pipe.receive(rstStream(1));
+  await pipe.settle();
+  expect(socket.writableLength).toBeGreaterThan(8000);
+  expect(write.mock.calls.some(([part]) => (part as Uint8Array).buffer === response.buffer)).toBe(false);
+});
+
+test("a short message that waits for its window keeps no more memory than is counted", async () => {
+  const { connection } = await openWithoutWindow(Buffer.from("short"));
+  const stream = must([...connection.streams.values()][0], () => "the call has ended");
+  const keptBytes = stream.out.queue.reduce((sum, piece) => sum + piece.buffer.byteLength, 0);
+  expect(keptBytes).toBeLessThanOrEqual(connection.sender.queuedBytes);
+});
+
+test("a connection that fails behind an unfinished write still sends its GOAWAY", async () => {
+  const pipe = await openWithoutWindow(Buffer.from("short"));
+  pipe.stall();
+  pipe.receive(windowUpdate(1, 1));
+  await pipe.settle();
+  pipe.receive(windowUpdate(0, 0));
+  await pipe.settle();
+  pipe.read();
+  await pipe.settle();
+  expect(kinds(pipe).at(-1)).toBe("goAway 0");
 });
