@@ -277,8 +277,6 @@ class OpenWatch {
   readonly #options: WatchOptions;
   /** The first revision that has not been sent. */
   #next: number;
-  /** A cluster that was deleted while events were held back. */
-  #deleted: TokenCluster | undefined;
 
   constructor(
     stream: TokenWatchStream,
@@ -325,7 +323,8 @@ class OpenWatch {
   /** Sends a delete event for every key, as etcd does for a range deletion. Waiting members ignore these events. */
   sendDeletes(before: TokenCluster): void {
     if (!this.#stream.checkRoom()) {
-      this.#deleted ??= before;
+      // A deleted token cannot be reread, and keeping it for a slow client would take memory that no limit counts.
+      this.fail(RPC_ERRORS.stopped);
       return;
     }
     const modRevision = this.#stream.getRevision(this.id);
@@ -341,12 +340,6 @@ class OpenWatch {
   /** Sends the events that were held back, up to the current state. */
   resume(found: TokenLookup): void {
     this.index = found.index;
-    const deleted = this.#deleted;
-    this.#deleted = undefined;
-    if (deleted !== undefined) {
-      this.sendPuts(deleted);
-      this.sendDeletes(deleted);
-    }
     if (found.type === "live") this.sendPuts(found.cluster);
   }
 

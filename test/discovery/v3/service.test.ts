@@ -5,9 +5,21 @@ import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { selectByStore } from "#test/support/test-store.ts";
+import {
+  data,
+  headers,
+  httpHeaders,
+  message,
+  settings,
+  windowUpdate,
+} from "#test/wire/grpc/support/frames.ts";
+import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
+  encodeWatchRequest,
   newWatchCreateRequest,
+  newWatchRequest,
   type RangeResponse,
   SortOrder,
   SortTarget,
@@ -400,6 +412,25 @@ describe("a v3 watch", () => {
     expect(delivered.events[0]).toMatchObject({ kv: { modRevision: 4 }, prevKv: { createRevision: 3 } });
   });
 
+  test("ends with UNAVAILABLE if its token is deleted while its client does not read", async () => {
+    const v3 = await openV3Harness(1);
+    const buildLongValue = (n: number): string =>
+      Array.from({ length: 16 }, (_url, at) => `${"x".repeat(240)}${n}=${getPeerUrl(n * 16 + at)}`).join();
+    for (let n = 0; n < 40; n++) await v3.join(n, buildLongValue(n));
+    const createRequest = newWatchCreateRequest({ ...members(v3), startRevision: 1 });
+    const client = await RawClient.connect(v3.port);
+    client.send(
+      settings([Setting.initialWindowSize, 1000]),
+      headers(1, httpHeaders("POST", "/etcdserverpb.Watch/Watch", "content-type", "application/grpc")),
+      data(1, message(encodeWatchRequest(newWatchRequest({ createRequest }))), false),
+    );
+    await client.waitForFrame(({ type, payload }) => type === "data" && payload.includes("xxx"));
+    await v3.discovery.deleteToken(v3.token);
+    await expect.poll(() => v3.polls.size).toBe(0);
+    client.send(windowUpdate(0, 1_000_000), windowUpdate(1, 1_000_000));
+    expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "14" });
+  });
+
   test("delivers a history too large for one message completely and in order", async () => {
     const v3 = await openV3Harness(1);
     const long = "x".repeat(240);
@@ -438,8 +469,8 @@ describe("a v3 watch", () => {
         token: "token" as Token,
         notify() {},
         reread() {},
-        fail({ message }) {
-          ended.push(`${name} ${message}`);
+        fail(error) {
+          ended.push(`${name} ${error.message}`);
           watches.delete(self);
         },
       };
