@@ -22,8 +22,9 @@ const ALONE = [
   "test/system/fresh-clone.test.ts",
 ];
 
-/** The system tests that CI runs: one whole life of a cluster, the README, and the packages. */
+/** The stress and system tests that CI runs: the agent simulator, one whole life of a cluster, the README, and the packages. */
 const SMOKE = {
+  simulator: ["test/stress/sim/agent-first-seeds.test.ts", "test/stress/sim/scenarios/*.test.ts"],
   cluster: ["test/system/replacement/whole-life.test.ts"],
   alone: ["test/system/documents/{install,readme}.test.ts", "test/system/package.test.ts"],
 };
@@ -124,7 +125,12 @@ export default defineConfig({
         exclude: [NOT_QUICK, ISOLATED, MOCKED, ...CLUSTERS, "test/sim/**"],
       }),
 
-      project("stress", stress, ["test/stress/**/*.test.ts"], { exclude: [MOCKED], isolate: true }),
+      project("stress", stress, ["test/stress/**/*.test.ts"], {
+        exclude: [MOCKED, ...SMOKE.simulator],
+        isolate: true,
+      }),
+      // These share the interop tier's workers, because its tests often leave a core idle.
+      project("stress-smoke", interop, SMOKE.simulator),
       project("stress-mocked", stress, ["test/stress/**/*.mocked.test.ts"], {
         isolate: true,
         experimental: {},

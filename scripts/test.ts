@@ -5,7 +5,7 @@
 import { runTool } from "./tools.ts";
 
 const TIERS = ["quick", "stress", "interop", "system", "conventions"];
-/** A selection from the system tier. The names of its vitest projects end with this word. */
+/** A selection from the stress and system tiers. The names of its vitest projects end with this word. */
 const SMOKE = "smoke";
 
 const args = process.argv.slice(2);
