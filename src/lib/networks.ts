@@ -1,13 +1,13 @@
 /** Matches addresses against a list of networks, such as trusted proxies or hosts that may transfer a zone. */
 import { BlockList, isIP } from "node:net";
 import { UsageError } from "./errors.ts";
+import { unmapIpv4 } from "./host-port.ts";
 
 const getIpFamily = (address: string): "ipv4" | "ipv6" => (isIP(address) === 6 ? "ipv6" : "ipv4");
 
 /** Normalises `::ffff:10.0.0.1` to `10.0.0.1`, and `fe80::1%eth0` to `fe80::1`. */
 export function normalizeAddress(address: string): string {
-  const unzoned = address.split("%", 1)[0] ?? "";
-  return /^::ffff:\d+\.\d+\.\d+\.\d+$/i.test(unzoned) ? unzoned.slice("::ffff:".length) : unzoned;
+  return unmapIpv4(address.split("%", 1)[0] ?? "");
 }
 
 export class Networks {

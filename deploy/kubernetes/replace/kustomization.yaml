@@ -43,7 +43,6 @@ patches:
                   - join
                   - --discovery-fallback=wait
                   - --watchdog=30s
-                  # On a cluster with IPv6 pods, use [::]:2385.
                   - --listen-status=0.0.0.0:2385
                   - --
                   - quorate

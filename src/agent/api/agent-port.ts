@@ -239,13 +239,11 @@ export class AgentPort {
 }
 
 /** Returns the hosts of `--listen-peer-urls`, without those that a wildcard address already covers. */
-function listHosts({ listenPeerUrls, advertisePeerUrls }: MemberSettings): readonly string[] {
+function listHosts({ listenPeerUrls }: MemberSettings): readonly string[] {
   const urls = listenPeerUrls.filter(({ scheme }) => scheme === "http" || scheme === "https");
   const hosts = new Set(urls.map(({ host }) => (host === "localhost" ? "127.0.0.1" : host)));
   if (hosts.has("::")) return ["::"];
-  if (!hosts.has("0.0.0.0")) return [...hosts];
-  // In Go, and so in etcd, 0.0.0.0 includes IPv6.
-  return advertisePeerUrls.some((url) => url.includes("[")) ? ["::"] : ["0.0.0.0"];
+  return hosts.has("0.0.0.0") ? ["0.0.0.0"] : [...hosts];
 }
 
 async function closeAll(listeners: readonly Listener[]): Promise<void> {

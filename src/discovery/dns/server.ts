@@ -170,6 +170,18 @@ export class DnsServer {
       );
   }
 
+  /** Extends each wildcard address to the other family, unless the machine lacks that family or its port is in use. */
+  async #bindOtherFamilies(open: OpenSockets): Promise<void> {
+    const wildcards = this.#bound.filter(({ host }) => host === "0.0.0.0" || host === "::");
+    for (const { host, port } of wildcards) {
+      try {
+        this.#bound.push(await listenOn(host === "::" ? "0.0.0.0" : "::", port, open));
+      } catch (error) {
+        if (!(error instanceof EnvironmentError)) throw error;
+      }
+    }
+  }
+
   async #bindAll(open: OpenSockets): Promise<void> {
     const { listen, skipsUnusable = false } = this.#options;
     const skipped = new Map<HostPort, unknown>();
@@ -182,6 +194,7 @@ export class DnsServer {
         skipped.set(endpoint, error);
       }
     }
+    await this.#bindOtherFamilies(open);
     for (const [{ host, port }, error] of skipped) {
       if (this.#bound.length === 0) throw error;
       this.#logger.warn(
@@ -367,9 +380,8 @@ function warnAboutWildcards(bound: readonly HostPort[], logger: Logger): void {
 /** The number of connections that the kernel queues while the event loop is busy. */
 const TCP_BACKLOG = 511;
 
-/** Resolves a listen host to its addresses. An empty host means both wildcard addresses. */
+/** Resolves a listen host to its addresses. */
 async function resolveListenHost(host: string): Promise<readonly string[]> {
-  if (host === "") return ["0.0.0.0", "::"];
   try {
     return (await lookup(host, { all: true })).map(({ address }) => address);
   } catch (error) {

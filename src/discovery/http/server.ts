@@ -6,7 +6,7 @@ import type { IncomingMessage, RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { must } from "#lib/assert.ts";
-import { joinHostPort } from "#lib/host-port.ts";
+import { joinHostPort, unmapIpv4 } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
@@ -166,6 +166,8 @@ export class HttpServer {
       const redirects = redirect !== undefined && isExposed({ scheme, host, port });
       const listener = await Listener.open({
         address: { host, port },
+        // An IPv6 address that is listed with the same port could not be bound otherwise.
+        ipv4Only: options.listen.some((other) => other.port === port && other.host.includes(":")),
         namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
         plain: !secure,
         tls: secure ? options.tls : undefined,
@@ -236,7 +238,7 @@ function createRequestHandler(options: HttpServerOptions): RequestListener {
     // Simple health probes use HTTP/1.0 without a Host header, so substitute the local address.
     if (incoming.headers.host === undefined && incoming.httpVersion === "1.0") {
       const { localAddress = "localhost", localPort } = incoming.socket;
-      incoming.headers.host = joinHostPort(withoutZone(localAddress), localPort ?? 0);
+      incoming.headers.host = joinHostPort(unmapIpv4(withoutZone(localAddress)), localPort ?? 0);
     }
     // `OPTIONS *` asks about the server as a whole (RFC 9110 §9.3.7).
     if (incoming.url === "*" && incoming.method === "OPTIONS") incoming.url = "/";

@@ -6,6 +6,7 @@
  */
 import type { Socket } from "node:net";
 import { must } from "../assert.ts";
+import { unmapIpv4 } from "../host-port.ts";
 import type { Logger } from "../log/logger.ts";
 import { createThrottledLog } from "../log/throttled-log.ts";
 import { type Client, identifyClient } from "./client.ts";
@@ -215,7 +216,7 @@ export class MemoryBudget {
   }
 
   #evict(charge: Charge, limitBytes: number): void {
-    this.onEvicted(charge.ip, charge.bytes, limitBytes);
+    this.onEvicted(unmapIpv4(charge.ip), charge.bytes, limitBytes);
     charge.release();
     charge.evict();
   }

@@ -3,8 +3,14 @@
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { lstatSync, unlinkSync } from "node:fs";
-import { type AddressInfo, connect, isIP, type Server } from "node:net";
-import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
+import {
+  type AddressInfo,
+  connect,
+  isIP,
+  type ListenOptions as NetListenOptions,
+  type Server,
+} from "node:net";
+import { EnvironmentError, getErrorCode, type Problem, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { describePortInUse } from "./port-in-use.ts";
 
@@ -17,29 +23,43 @@ export interface ListenOptions {
   readonly namedBy: string;
   /** Lets several processes share the port (`SO_REUSEPORT`). `SO_REUSEADDR` is always set. */
   readonly reusePort?: boolean;
+  /** Keeps `0.0.0.0` from including IPv6. */
+  readonly ipv4Only?: boolean;
 }
 
 const BACKLOG = 4096;
 
 /**
  * Starts listening. A stale socket file is replaced, and the file is removed again when the server closes.
+ * As in Go, `0.0.0.0` and `::` both mean every IPv4 and IPv6 address, or just IPv4 on a machine without IPv6.
  * @throws EnvironmentError listen_failed
  */
 export async function listen(server: Server, options: ListenOptions): Promise<void> {
-  const { address, reusePort = false } = options;
+  const { address, reusePort = false, ipv4Only = false } = options;
+  const bind = (target: NetListenOptions): Promise<unknown> =>
+    once(server.listen({ ...target, backlog: BACKLOG }), "listening");
   try {
-    if ("path" in address) server.listen({ path: await freeSocketFile(address.path), backlog: BACKLOG });
-    else server.listen({ ...(await resolveBindAddress(address)), reusePort, backlog: BACKLOG });
-    await once(server, "listening");
+    if ("path" in address) await bind({ path: await freeSocketFile(address.path) });
+    else if (address.host === "::" || (address.host === "0.0.0.0" && !ipv4Only))
+      await bind({ host: "::", port: address.port, reusePort }).catch((error: unknown) => {
+        if (getErrorCode(error) === "EADDRINUSE") throw error;
+        return bind({ host: "0.0.0.0", port: address.port, reusePort });
+      });
+    else await bind({ ...(await resolveBindAddress(address)), reusePort });
   } catch (error) {
     throw toListenError(options, error);
   }
 }
 
-/** The bound address, such as `127.0.0.1:2379`, or the path of the socket file. */
-export function getBoundAddress(server: Server): string {
+/**
+ * The bound address, such as `127.0.0.1:2379`, or the path of the socket file.
+ * @param wanted If its host is `0.0.0.0`, so is the result's, because nobody can connect to `::` where IPv6 is disabled.
+ */
+export function getBoundAddress(server: Server, wanted?: ListenAddress): string {
   const bound = server.address() as AddressInfo | string;
-  return typeof bound === "string" ? bound : joinHostPort(bound.address, bound.port);
+  if (typeof bound === "string") return bound;
+  const keepsHost = wanted !== undefined && "host" in wanted && wanted.host === "0.0.0.0";
+  return joinHostPort(keepsHost ? wanted.host : bound.address, bound.port);
 }
 
 /** Resolves a host name to the address to bind. It prefers IPv4, like Go's `net.Listen`. */

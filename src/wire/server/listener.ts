@@ -7,6 +7,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { assert } from "#lib/assert.ts";
+import { unmapIpv4 } from "#lib/host-port.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { getBudgetAccount, getCharge, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
 import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
@@ -138,7 +139,9 @@ export class Listener {
     server.on("error", (error) =>
       options.logger.error("a listener failed", { address: options.namedBy, error }),
     );
-    listener.urls = listSchemes(options).map((scheme) => `${scheme}://${getBoundAddress(server)}`);
+    listener.urls = listSchemes(options).map(
+      (scheme) => `${scheme}://${getBoundAddress(server, options.address)}`,
+    );
     return listener;
   }
 
@@ -249,7 +252,7 @@ export class Listener {
     if (evicted === undefined) return;
     this.#warn("too many open connections; closing those of the client that has the most", {
       address: namedBy,
-      "remote-addr": evicted.remoteAddress,
+      "remote-addr": unmapIpv4(evicted.remoteAddress ?? ""),
       "connections-max": limits.connectionsMax,
     });
   }

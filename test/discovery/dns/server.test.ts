@@ -26,6 +26,19 @@ test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) =
   expect(dns.stats).toMatchObject({ udpQueries: 1, tcpQueries: 1, tcpConnections: 1 });
 });
 
+test.each([["0.0.0.0"], ["::"], ["0.0.0.0", "::"], ["0.0.0.0", "::1"]].map((hosts) => ({ hosts })))(
+  "a server on $hosts answers over IPv4 and IPv6",
+  async ({ hosts }) => {
+    const port = await getFreePort();
+    await start({ listen: hosts.map((host) => ({ host, port })) });
+    const query = encodeQuery("infra0.example.com", "A");
+    for (const host of ["127.0.0.1", "::1"]) {
+      expect(addressesIn(await (await tcp({ host, port })).ask(query))).toEqual(["10.0.1.10"]);
+      expect(addressesIn(await udp({ host, port }).ask(query))).toEqual(["10.0.1.10"]);
+    }
+  },
+);
+
 test("the server listens on several addresses, including those of a host name", async () => {
   const { dns } = await start({
     listen: [

@@ -1,10 +1,13 @@
 /** Binding to addresses, and the errors when that fails. */
+
+import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type Server } from "node:net";
+import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { joinHostPort } from "#lib/host-port.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { formatRemoteAddress, joinHostPort } from "#lib/host-port.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import { getBoundAddress, type ListenAddress, listen } from "#wire/server/listen.ts";
 
 async function open(address: ListenAddress, reusePort = false): Promise<Server> {
@@ -74,4 +77,33 @@ test("listen rejects a socket path that is a regular file or lies in a missing d
   await expect(open({ path: join(folder, "none", "s") })).rejects.toThrow(
     /cannot listen on --flag URL: (the socket's directory does not exist|permission denied)/,
   );
+});
+
+test("0.0.0.0 accepts IPv4 and IPv6 clients, each under its own address", async () => {
+  const server = await open({ host: "0.0.0.0", port: 0 });
+  for (const [host, network] of [
+    ["127.0.0.1", "127.0.0.0/24"],
+    ["::1", "::/48"],
+  ] as const) {
+    const accepted = once(server, "connection");
+    const client = connect(getPort(server), host);
+    onTestFinished(() => void client.destroy());
+    await once(client, "connect");
+    const [socket] = (await accepted) as [Socket];
+    expect(formatRemoteAddress(socket)).toBe(joinHostPort(host, client.localPort ?? 0));
+    expect(identifyClient(socket.remoteAddress ?? "").network).toBe(network);
+  }
+});
+
+test.each(["0.0.0.0", "::"])("%s listens on IPv4 if the machine has no IPv6", async (host) => {
+  const server = createServer();
+  onTestFinished(() => void server.close());
+  vi.spyOn(server, "listen").mockImplementationOnce(() => {
+    process.nextTick(() =>
+      server.emit("error", Object.assign(new Error("no IPv6"), { code: "EAFNOSUPPORT" })),
+    );
+    return server;
+  });
+  await listen(server, { address: { host, port: 0 }, namedBy: "--flag URL" });
+  expect(server.address()).toMatchObject({ address: "0.0.0.0" });
 });

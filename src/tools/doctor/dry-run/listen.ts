@@ -125,7 +125,8 @@ export async function tryListen(
   };
 }
 
-const OWN_PORTS = "give each listen URL its own port; 0.0.0.0 already includes 127.0.0.1";
+const OWN_PORTS =
+  "give each listen URL its own port; 0.0.0.0 already includes 127.0.0.1 and every IPv6 address";
 const describe = ({ name, pid }: Process): string => `${name} (process ${pid})`;
 const isEtcd = ({ name, isQuorateNode }: Process): boolean => isQuorateNode || name.startsWith("etcd");
 
