@@ -10,7 +10,7 @@ import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
-const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
+export const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
 
 export const STORE = ENDPOINT === "" ? "sqlite" : "etcd";
 

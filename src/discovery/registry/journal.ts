@@ -7,9 +7,15 @@ import { type PublishedCluster, toPublishedCluster } from "../rules/dns-records.
 
 /** A secondary that is more changes behind than this gets the whole zone. */
 export const JOURNAL_CHANGES_MAX = 50_000;
-const SKIPPED_PER_SECOND = 10;
-/** Together with a backup's jump, this stays below the 2^31 that secondaries accept (RFC 1982 §3.2). */
-const SKIPPED_MAX = 100_000_000;
+/** The clock that serials follow advances by one in this time, so it stays ahead of 100 changes a second. */
+const SERIAL_TICK_MS = 10;
+/**
+ * That clock starts again after this many serials, which takes 115 days. A backup's jump is one such cycle, so the jump
+ * and a skip together stay below the 2^31 that secondaries accept (RFC 1982 §3.2).
+ */
+export const SERIAL_CYCLE = 1_000_000_000;
+/** A serial may be an hour ahead of the clock, after a burst of changes or because another machine has set it. */
+const SERIALS_AHEAD_MAX = 3_600_000 / SERIAL_TICK_MS;
 
 export type OnDamaged = (token: Token, error: unknown) => void;
 
@@ -56,11 +62,12 @@ export function toPublishedOrNothing(
 
 /**
  * Returns how many serials to skip when a registry is used again. It may be an old copy, whose original went on and gave
- * out the following serials for other records. Unless the original changed faster than we skip, those serials are then
- * all in the past, and the journal does not know them.
- * @param lastUsedAt Milliseconds since 1970, by the system's clock.
+ * out the following serials for other records, or a backup that has been restored before. All that these histories share
+ * is the time, so each skips to the serial that the clock shows, which none of the earlier ones has reached yet.
+ * @param now Milliseconds since 1970, by the system's clock.
  */
-export function countSkippedSerials(lastUsedAt: number, now: number): number {
-  const skipped = Math.ceil(((now - lastUsedAt) / 1000) * SKIPPED_PER_SECOND);
-  return Math.min(Math.max(skipped, 1), SKIPPED_MAX);
+export function countSkippedSerials(serial: number, now: number): number {
+  const clock = Math.floor(now / SERIAL_TICK_MS) % SERIAL_CYCLE;
+  const ahead = (serial + SERIAL_CYCLE - clock) % SERIAL_CYCLE;
+  return ahead <= SERIALS_AHEAD_MAX ? 1 : SERIAL_CYCLE - ahead;
 }

@@ -4,6 +4,11 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { type CopyTarget, copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
+import { EtcdLocation, EtcdTarget } from "#discovery/registry/copy/etcd-copy.ts";
+import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
+import { SERIAL_CYCLE } from "#discovery/registry/journal.ts";
+import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -34,8 +39,9 @@ import {
 } from "#test/discovery/support/signed-messages.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
+import { openSingleMemberKeyspace } from "#test/support/single-member-keyspace.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { openTestRegistry, STORE } from "#test/support/test-store.ts";
+import { ENDPOINT, openTestRegistry, STORE } from "#test/support/test-store.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 
@@ -75,6 +81,13 @@ async function start(folder = createTemporaryFolder(), settings: Settings = {}) 
     return type;
   };
   return { folder, discovery, primary, catchUp, serve };
+}
+
+function openCopyTarget(folder: string): Promise<CopyTarget> {
+  if (STORE === "sqlite") return SqliteTarget.open(join(folder, "registry.db"), "registry");
+  const keyspace = openSingleMemberKeyspace(ENDPOINT);
+  onTestFinished(() => keyspace.close());
+  return EtcdTarget.open(new EtcdLocation(keyspace, `${folder}/`, ENDPOINT));
 }
 
 /** Creates a token for three members, and registers the first of them. */
@@ -309,6 +322,42 @@ test.skipIf(STORE !== "etcd")("front ends with different settings never mix thei
   expect(types).toEqual(["axfr", "axfr", "axfr", "axfr", "ixfr"]);
 });
 
+test.for([
+  { what: "the same backup twice", order: [0, 0], ageHours: 0 },
+  { what: "a backup of a year ago twice", order: [0, 0], ageHours: 365 * 24 },
+  { what: "an older and then a newer backup", order: [0, 1], ageHours: 0 },
+  { what: "a newer and then an older backup", order: [1, 0], ageHours: 0 },
+])("a secondary follows a registry that is copied from $what", async ({ order, ageHours }) => {
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2026, 5) });
+  onTestFinished(() => void vi.useRealTimers());
+  const original = join(createTemporaryFolder(), "registry.db");
+  const store = await openSqliteStore(original);
+  await store.startJournal("port-2379");
+  await store.close();
+  for (const backup of [0, 1]) {
+    const used = await openSqliteStore(original);
+    await used.saveTime(Date.now());
+    await used.close();
+    await backUpSqlite(original, `${original}.${backup}`);
+    vi.setSystemTime(Date.now() + HOUR_MS);
+  }
+  vi.setSystemTime(Date.now() + ageHours * HOUR_MS);
+  const secondary = new StrictSecondary();
+  for (const backup of order) {
+    vi.setSystemTime(Date.now() + 60_000);
+    const folder = createTemporaryFolder();
+    await copyRegistry({
+      isLive: false,
+      openSource: () => openSqliteSource(`${original}.${backup}`),
+      openTarget: () => openCopyTarget(folder),
+    });
+    const { discovery, serve } = await start(folder);
+    await createToken(discovery);
+    expect(await serve(secondary)).toBe("axfr");
+    await discovery.close();
+  }
+});
+
 describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
   const useFile = <T>(folder: string, work: (db: Database.Database) => T): T => {
     const db = new Database(join(folder, "registry.db"));
@@ -329,9 +378,10 @@ describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
   test("a difference can span the wrap-around of the serial", async () => {
     const first = await start();
     await first.discovery.close();
-    useFile(first.folder, (db) =>
-      db.prepare("UPDATE registry SET last_index = ?, system_time = NULL").run(2 ** 32 - 5),
-    );
+    useFile(first.folder, (db) => db.prepare("UPDATE registry SET last_index = ?").run(2 ** 32 - 5));
+    // At this time, the clock that serials follow shows that index, so the start skips only one serial.
+    vi.useFakeTimers({ toFake: ["Date"], now: (2 ** 32 - 5 + 200 * SERIAL_CYCLE) * 10 });
+    onTestFinished(() => void vi.useRealTimers());
     const { discovery, serve } = await start(first.folder);
     const secondary = new StrictSecondary();
     await serve(secondary);
@@ -343,6 +393,8 @@ describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
   test.for(["a backup", "a copy of the file"])(
     "%s that is restored twice never repeats a serial",
     async (kind) => {
+      vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2026, 5) });
+      onTestFinished(() => void vi.useRealTimers());
       const original = await start();
       await createToken(original.discovery);
       await original.discovery.close();
@@ -351,8 +403,6 @@ describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
       if (kind === "a backup") await backUpSqlite(file, saved);
       else cpSync(file, saved);
       const secondary = new StrictSecondary();
-      vi.useFakeTimers({ toFake: ["Date"] });
-      onTestFinished(() => void vi.useRealTimers());
       for (const count of [2, 4]) {
         vi.setSystemTime(Date.now() + 60_000);
         const folder = createTemporaryFolder();

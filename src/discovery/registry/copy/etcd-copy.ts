@@ -22,6 +22,7 @@ import { Layout } from "../etcd/layout.ts";
 import { parseMeta, type RegistryMeta } from "../etcd/meta.ts";
 import { scanTokens } from "../etcd/scan.ts";
 import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
+import { countSkippedSerials } from "../journal.ts";
 import { StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
@@ -175,9 +176,11 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
+    // The source may have been copied before, and a front end does not skip serials at every start.
+    const unusedSerial = serial + countSkippedSerials(serial, Date.now());
     // Offset the serial, because the revision of an old etcd cluster can exceed 2^31, and secondaries would mistake
     // such a jump for a decrease.
-    const serialBase = serial - this.#revisions.meta;
+    const serialBase = unusedSerial - this.#revisions.meta;
     await this.#replaceMeta({ format: FORMAT, indexFloor, serialBase }, [
       { type: "put", key: this.#etcd.layout.updated, value: "" },
     ]);

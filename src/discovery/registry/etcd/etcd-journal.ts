@@ -53,11 +53,14 @@ export class EtcdJournal {
     try {
       const lastUsedAt = (await this.#clocks.readLastTime()) ?? Date.now();
       // No front end has been running, so none would have noticed a restore.
-      if (Date.now() - lastUsedAt > SILENCE_MS_MAX)
+      if (Date.now() - lastUsedAt > SILENCE_MS_MAX) {
+        const { revision } = await link.range({ key: link.layout.meta });
         await link.modify(link.layout.meta, (pair) => {
           const meta = parseMeta(pair);
-          return { ...meta, serialBase: meta.serialBase + countSkippedSerials(lastUsedAt, Date.now()) };
+          const skipped = countSkippedSerials(meta.serialBase + revision, Date.now());
+          return { ...meta, serialBase: meta.serialBase + skipped };
         });
+      }
       await this.#readPosition();
       await link.put(link.layout.updated, "[]");
       this.#hasStarted = true;

@@ -8,6 +8,7 @@ import Database from "better-sqlite3";
 import { EnvironmentError, getErrorCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { checkLinks } from "#lib/files/foreign-files.ts";
 import { connectToSocketFile, isSocketPathTooLong } from "#lib/files/socket-file.ts";
+import { SERIAL_CYCLE } from "../journal.ts";
 import { getBackupSocketPath } from "./backup-socket.ts";
 import { checkRegistryFormat } from "./migrations.ts";
 import { packServiceFiles, type ServiceFile } from "./service-files.ts";
@@ -18,7 +19,7 @@ import { checkIntegrity, PartialFile } from "./sqlite-file.ts";
  * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore
  * a restored registry whose serial went backwards. They accept a jump of less than 2^31 (RFC 1982 §3.2).
  */
-export const INDEX_JUMP = 1_000_000_000;
+export const INDEX_JUMP = SERIAL_CYCLE;
 
 export interface BackupCounts {
   readonly clusters: number;

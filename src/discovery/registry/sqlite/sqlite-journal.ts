@@ -52,9 +52,8 @@ export class SqliteJournal {
     store: CurrentState,
     zoneSettings?: string,
   ): { journal: SqliteJournal | undefined; index: number } {
-    const last = db.prepare("SELECT last_index, system_time, zone_settings FROM registry").get() as {
+    const last = db.prepare("SELECT last_index, zone_settings FROM registry").get() as {
       last_index: number;
-      system_time: number | null;
       zone_settings: string | null;
     };
     const isContinued = last.zone_settings === (zoneSettings ?? null);
@@ -64,7 +63,7 @@ export class SqliteJournal {
     }
     if (zoneSettings === undefined) return { journal: undefined, index: last.last_index };
     const journal = new SqliteJournal(db, store);
-    const index = last.last_index + countSkippedSerials(last.system_time ?? Date.now(), Date.now());
+    const index = last.last_index + countSkippedSerials(last.last_index, Date.now());
     if (isContinued) journal.record([], last.last_index, index);
     db.prepare("UPDATE registry SET last_index = ?").run(index);
     return { journal, index };
