@@ -182,6 +182,8 @@ export interface RegistrationPlan {
   /** The member's position in `cluster.members`, from 0. */
   readonly rank: number;
   readonly role: MemberRole;
+  /** Another address has repeated the registration of a member that may be running, so a lost response means nothing. */
+  readonly isForeignRepeat?: true;
 }
 
 /**
@@ -314,6 +316,8 @@ function repeatRegistration(
             "if the cluster never had a quorum, start all members with a new token and empty data directories",
         },
       );
+    // The founder itself may still be waiting, and would not confirm its registration a second time.
+    if (elsewhere) return { ...plan, cluster, member: existing, isForeignRepeat: true };
   }
   if (!plan.isFirstContact && existing.answered === answered) return { ...plan, cluster, member: existing };
   // A v3 response counts as delivered until `markResponseLost` says otherwise.

@@ -135,7 +135,8 @@ export class RegistryKv {
     await nextTurn();
     if (call.isCanceled) {
       metrics.lostResponses.inc();
-      discovery.recordLostResponse(token, id, registration.member.createdIndex);
+      if (registration.isForeignRepeat !== true)
+        discovery.recordLostResponse(token, id, registration.member.createdIndex);
     }
     return registration;
   }

@@ -52,6 +52,13 @@ function requestV3(n: number, changes: Partial<RegisterRequest> = {}): RegisterR
   return request(n, { protocol: "v3", id: computeDiscoveryMemberId([getNodeUrl(n)], TOKEN), ...changes });
 }
 
+test("a repeat from another address leaves a founder confirmed, so it cannot found a second history", () => {
+  const waiting = confirmAll(register(newCluster(2), request(1)).cluster);
+  const repeated = register(waiting, request(1, { from: "203.0.113.7" })).cluster;
+  const complete = register(repeated, request(2)).cluster;
+  expect(() => register(complete, request(1))).toThrow("has already joined this complete cluster");
+});
+
 describe("creating a token", () => {
   test("sets its size, first index and expiry time", () => {
     expect(newCluster(3)).toEqual({

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -10,6 +10,7 @@ import {
   headers,
   httpHeaders,
   message,
+  rstStream,
   settings,
   windowUpdate,
 } from "#test/wire/grpc/support/frames.ts";
@@ -17,7 +18,9 @@ import { RawClient } from "#test/wire/grpc/support/raw-client.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import {
+  encodePutRequest,
   encodeWatchRequest,
+  newPutRequest,
   newWatchCreateRequest,
   newWatchRequest,
   type RangeResponse,
@@ -27,6 +30,7 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
+import { getNodeUrl, request } from "../support/make.ts";
 import { utf8, V3TestClient, type WatchStream } from "./client.ts";
 
 interface V3Harness extends ServerHarness {
@@ -184,6 +188,30 @@ describe("a v3 registration", () => {
     v3.discovery.recordLostResponse(v3.token, computeDiscoveryMemberId([getPeerUrl(1)], v3.token), 3);
     await v3.join(1);
     expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^6 /);
+  });
+
+  test("does not count as lost when another address repeats it and cancels the call", async () => {
+    const v3 = await openV3Harness(2);
+    const value = `m1=${getNodeUrl(1)}`;
+    const id = computeDiscoveryMemberId([getNodeUrl(1)], v3.token);
+    await v3.discovery.register(request(1, { token: v3.token, protocol: "v3", id, value }));
+    const recordLostResponse = vi.spyOn(v3.discovery, "recordLostResponse");
+    const client = await RawClient.connect(v3.port);
+    const register = v3.discovery.register.bind(v3.discovery);
+    vi.spyOn(v3.discovery, "register").mockImplementationOnce(async (received) => {
+      client.send(rstStream(1));
+      await client.roundTrip();
+      return register(received);
+    });
+    const put = newPutRequest({ key: utf8(`${v3.folder}/members/${id}`), value: utf8(value) });
+    client.send(
+      headers(1, httpHeaders("POST", "/etcdserverpb.KV/Put", "content-type", "application/grpc")),
+      data(1, message(encodePutRequest(put))),
+    );
+    await expect
+      .poll(async () => (await fetch(`${v3.url}/metrics`)).text())
+      .toContain("quorate_registration_answers_lost_total 1");
+    expect(recordLostResponse).not.toHaveBeenCalled();
   });
 
   test("beyond the token's size is recorded, not rejected", async () => {
