@@ -25,6 +25,7 @@ import { tryEachUrl } from "../bootstrap/try-each-url.ts";
 import { openClientListeners, type Serving } from "../member/listeners.ts";
 import { hasNoCertificate, openTlsSide } from "../member/node-tls.ts";
 import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
+import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
 import { ClusterFile } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
 import { createProxyMetrics, type ProxyMetrics } from "./metrics.ts";
@@ -64,7 +65,14 @@ export async function startProxy(
   const peerTls = await openPeerTls(config, logger);
   const isReadonly = config.proxy === "readonly";
   const endpoints = await Endpoints.open({
-    fetchUrls: createMemberList({ peerUrls, file, tls: peerTls, dialTimeoutMs, logger }),
+    fetchUrls: createMemberList({
+      peerUrls,
+      listeners: config.listenClientUrls,
+      file,
+      tls: peerTls,
+      dialTimeoutMs,
+      logger,
+    }),
     refreshIntervalMs: config.proxyRefreshIntervalMs,
     failureWaitMs: config.proxyFailureWaitMs,
     logger,
@@ -145,7 +153,7 @@ async function loadPeerUrls(
     logger.warn(`${what} ignored since the proxy has already been initialized; valid cluster file found`, {
       "cluster-file": file.path,
     });
-  if (config.discovery !== "") warnIgnored("discovery token");
+  if (config.discovery !== "" || config.discoveryV3 !== undefined) warnIgnored("discovery token");
   if (config.discoverySrv !== "") warnIgnored("DNS SRV discovery");
   logger.info(MSG.proxyStoredPeerUrls, { "peer-urls": kept, "cluster-file": file.path });
   return kept;
@@ -222,6 +230,7 @@ function serveConfig(method: string, endpoints: Pick<Endpoints, "available">): A
 
 interface MembersOptions {
   readonly peerUrls: readonly string[];
+  readonly listeners: NodeConfig["listenClientUrls"];
   readonly file: ClusterFile;
   readonly tls: ClientTls;
   readonly dialTimeoutMs: number;
@@ -234,8 +243,9 @@ interface MembersOptions {
  * Returns a function that fetches the sorted client URLs. It resolves to undefined if no member responds.
  */
 function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
-  const { file, tls, dialTimeoutMs, logger } = options;
+  const { listeners, file, tls, dialTimeoutMs, logger } = options;
   let { peerUrls } = options;
+  let warned = "";
   return async () => {
     const cluster = await tryEachUrl(
       peerUrls,
@@ -258,6 +268,16 @@ function createMemberList(options: MembersOptions): () => Promise<readonly strin
     } catch (error) {
       logger.warn("proxy failed to write cluster file", { error });
     }
-    return cluster.members.flatMap((member) => member.clientUrls).toSorted();
+    const lacking = cluster.members
+      .filter((member) => lacksClientUrl(member, listeners))
+      .map(({ name, clientUrls }) => `${name}=${clientUrls.join()}`);
+    if (lacking.length > 0 && lacking.join() !== warned)
+      logger.warn("members advertise client URLs that lead to this proxy's own machine", {
+        members: lacking,
+        hint: "restart each of them with its own address in --advertise-client-urls and --listen-client-urls",
+      });
+    warned = lacking.join();
+    const clientUrls = cluster.members.flatMap((member) => member.clientUrls);
+    return clientUrls.filter((url) => !isOwnUrl(url, listeners)).toSorted();
   };
 }

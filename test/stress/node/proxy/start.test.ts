@@ -45,14 +45,14 @@ async function start(
 }
 
 /** Opens a fake single-member cluster that uses one URL for both peers and clients. */
-async function openCluster(answer = "got"): Promise<FakeMember> {
+async function openCluster(answer = "got", advertised = {}): Promise<FakeMember> {
   const member: FakeMember = await openMember((incoming, outgoing) => {
     if (incoming.url !== "/members") {
       outgoing.end(answer);
       return;
     }
     outgoing.writeHead(200, { "Content-Type": "application/json", "X-Etcd-Cluster-Id": "cdf818194e3a8c32" });
-    const one = { id: 1, peerURLs: [member.url], name: "m1", clientURLs: [member.url] };
+    const one = { id: 1, peerURLs: [member.url], name: "m1", clientURLs: [member.url], ...advertised };
     outgoing.end(`${JSON.stringify([one])}\n`);
   });
   return member;
@@ -78,6 +78,27 @@ test("the proxy finds the members through any live peer, and saves their URLs", 
   ]) {
     expect(log).toContain(`"msg":"${msg}"`);
   }
+});
+
+test.each(["localhost", "127.0.0.1", "0.0.0.0"])(
+  "the proxy does not forward to itself if a member advertises its port on %s",
+  async (host) => {
+    const own = await findUnusedUrl();
+    const advertised = own.replace("127.0.0.1", host);
+    const member = await openCluster("got", { clientURLs: [advertised] });
+    const proxy = await start([member.url], [`--listen-client-urls=${own}`]);
+    expect(await text(proxy, "/v2/config/local/proxy")).toBe('{"endpoints":[]}\n');
+    expect(proxy.lines.find((line) => line.includes("--advertise-client-urls"))).toContain(advertised);
+  },
+);
+
+test.each([
+  [["http://localhost:9"], true],
+  [["http://localhost:9", "http://192.0.2.1:9"], false],
+])("the proxy warns about a remote member with the client URLs %j: %s", async (clientURLs, warns) => {
+  const member = await openCluster("got", { peerURLs: ["http://192.0.2.1:2380"], clientURLs });
+  const proxy = await start([member.url]);
+  expect(proxy.lines.join("").includes("--advertise-client-urls")).toBe(warns);
 });
 
 test("the proxy prefers its saved peer URLs to its flags", async () => {
