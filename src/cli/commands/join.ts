@@ -24,6 +24,7 @@ import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
+import { registerProxy } from "#node/bootstrap/register-proxy.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, waitForStopSignal } from "../support/stop-signal.ts";
 import { readWatchdogMs, SystemdNotifier } from "../support/systemd-notify.ts";
@@ -170,13 +171,14 @@ async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Pr
 
 /** Exits or runs a proxy because the cluster is full. It uses quorate's proxy, because etcd removed its own in 3.6. */
 async function fallBack(
-  { config, settings, fallsBackToProxy }: JoinCommand,
+  { config, settings, hasJoinUrl, fallsBackToProxy }: JoinCommand,
   { reason, cluster }: Extract<AgentOutcome, { type: "full" }>,
   stopping: AbortSignal,
 ): Promise<number> {
   printNote(reason);
   if (!fallsBackToProxy) return EXIT_FULL;
   const { runProxy } = await import("./node.ts");
+  if (!hasJoinUrl) await registerProxy(config, stopping);
   // A proxy calls the members with its own certificate, so it must reject the revoked ones itself.
   const crlFile =
     config.clientTls.crlFile || (settings.revoked.length > 0 ? await writeRevocationFile(settings) : "");

@@ -189,6 +189,8 @@ class V3Registration {
         return true;
       } catch (error) {
         await this.#backOff("register member", error);
+        // A service at its limits only accepts founders, so stop trying if the cluster has filled up.
+        if (error instanceof RpcError && error.code === Code.resourceExhausted) await this.#check();
       }
     }
   }

@@ -155,7 +155,9 @@ function clearDefaultInitialCluster(settings: NodeSettings, initialClusterGiven:
 
 function checkAdvertised(settings: NodeSettings, given: GivenFlags): void {
   const mayBeProxy =
-    settings.proxy !== "off" || (settings.discovery !== "" && settings.discoveryFallback === "proxy");
+    settings.proxy !== "off" ||
+    (settings.discovery !== "" && settings.discoveryFallback === "proxy") ||
+    (settings.discoveryToken !== "" && given.get("discovery-fallback") === "proxy");
   if (given.has("listen-client-urls") && !given.has("advertise-client-urls") && !mayBeProxy) {
     throw new RefusedError(
       "advertise_client_urls",

@@ -16,7 +16,7 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
-import { RefusedError } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
@@ -52,6 +52,8 @@ export interface BootstrapTools {
  * The time limit for asking a peer whether the cluster is already running. Source: etcd `config.go` (BootstrapTimeout).
  */
 const FOUNDED_TIMEOUT_MS = 1000;
+/** The errors that a node can get when the cluster is full. */
+const EXTRA_ERRORS = new Set(["cluster_full", "duplicate_id", "refused_by_service"]);
 
 /**
  * Decides whether this node founds a cluster, joins one, or becomes a proxy.
@@ -113,17 +115,34 @@ export async function findProxyPeerUrls(
   tools: BootstrapTools,
 ): Promise<readonly string[]> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
-  if (config.discovery === "")
+  if (getDiscoveryToken(config) === "")
     return listPeerUrls(await resolveInitialCluster(config, "proxy", addresses, tools));
+  const { registerProxy } = await import("./register-proxy.ts");
   const context = { ...tools, mark: getRegistrationMark(config) };
-  return listPeerUrls(
-    await bootstrapWithToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context),
+  // `--proxy` is not allowed with a v3 token, so such a proxy has found the token full before, and need not wait.
+  const founders =
+    config.discoveryV3 === undefined
+      ? await bootstrapWithToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context)
+      : await readFounders(config, tools.signal);
+  await registerProxy(config, tools.signal);
+  return listPeerUrls(founders);
+}
+
+/** Reads the members of a full token. @throws the errors of `TokenClient`; EnvironmentError token_behind. */
+async function readFounders(config: NodeConfig, signal: AbortSignal): Promise<InitialCluster> {
+  const { TokenClient } = await import("#client/token-client.ts");
+  const { size, values } = await new TokenClient(config, config.discoveryTls, signal).read();
+  if (values.length === size) return buildInitialCluster(values, getDiscoveryToken(config));
+  throw new EnvironmentError(
+    "token_behind",
+    `${config.dataDir} belongs to a proxy, but the token has only ${values.length} of ${size} members`,
+    { advice: "start the members first, or use an empty --data-dir to become one" },
   );
 }
 
 /** Loads the discovery client on demand, because a node needs it only at its first start. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
-  return config.discoveryV3 === undefined || role === "observer"
+  return config.discoveryV3 === undefined
     ? (await import("#client/v2/protocol.ts")).createV2Protocol(
         config.discovery,
         config.discoveryProxy,
@@ -148,7 +167,8 @@ async function bootstrapByDiscovery(
   config: NodeConfig,
   { logger, signal }: BootstrapTools,
 ): Promise<Bootstrap> {
-  const { discovery: tokenUrl, name, advertisePeerUrls: peerUrls } = config;
+  const { registerProxy } = await import("./register-proxy.ts");
+  const { name, advertisePeerUrls: peerUrls } = config;
   const context = { mark: getRegistrationMark(config), logger, signal };
   try {
     return foundNewCluster(
@@ -156,12 +176,21 @@ async function bootstrapByDiscovery(
       name,
     );
   } catch (error) {
-    // v3 discovery comes from etcd 3.6, which has no proxy fallback.
-    const mayProxy = config.discoveryV3 === undefined && config.discoveryFallback === "proxy";
-    if (!(error instanceof ClusterFullError) || !mayProxy) throw error;
+    if (!(error instanceof RefusedError) || config.discoveryFallback !== "proxy") throw error;
+    if (!EXTRA_ERRORS.has(error.code)) throw error;
+    // The service may have rejected this node after another one took the last place, and a proxy needs no place.
+    const founders =
+      error instanceof ClusterFullError
+        ? buildInitialCluster(error.values, getDiscoveryToken(config))
+        : await readFounders(config, signal).catch(() => undefined);
+    if (founders === undefined) throw error;
+    const founderUrls = listPeerUrls(founders);
+    const isFounder = founderUrls.some((url) => peerUrls.includes(url));
+    if (isFounder && !(error instanceof ClusterFullError)) throw error;
     removeRegistrationMark(config.dataDir);
     logger.warn(MSG.proxyFallback, { "fallback-proxy": "proxy", error });
-    return { type: "proxy", peerUrls: listPeerUrls(buildInitialCluster(error.values, tokenUrl)) };
+    await registerProxy(config, signal);
+    return { type: "proxy", peerUrls: founderUrls };
   }
 }
 

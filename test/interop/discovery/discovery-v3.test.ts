@@ -61,7 +61,7 @@ async function bootstrapThree(
   );
   expect(await listMemberNames(lab, etcd, first)).toEqual(["m1", "m2", "m3"]);
 
-  const late = await startMember(lab, node, { name: "late", flags });
+  const late = await startMember(lab, node, { name: "late", flags: [...flags, "--discovery-fallback=exit"] });
   expect(await late.program.waitForExit()).toMatchObject({ code: 1 });
   expect(late.program.output).toContain("discovery: cluster is full");
   // A restarted member uses its log and skips discovery.

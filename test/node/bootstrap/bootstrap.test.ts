@@ -151,6 +151,8 @@ describe("bootstrap with a discovery URL", () => {
       peerUrls: ["http://a:2380", "http://b:2380"],
     });
     expect(lines.map(({ msg }) => msg)).toContain("discovery cluster is full, falling back to proxy");
+    // Only quorate's service lists proxies.
+    expect(service.names()).toEqual(["b", "a"]);
   });
 
   test("rejects an extra member with --discovery-fallback=exit", async () => {

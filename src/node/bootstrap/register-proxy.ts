@@ -1,0 +1,47 @@
+/** Tells quorate's discovery service about a proxy, so that the token's page can list it. etcd's proxy does not do this. */
+
+import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
+import { createTokenService, requestStatus } from "#client/http/token-service.ts";
+import { formatMemberValue } from "#client/registration/initial-cluster.ts";
+import { sendV2 } from "#client/v2/requests.ts";
+import { getRegistryFolder, listTokenHttpUrls } from "#client/v3/registry.ts";
+import { openDiscoveryRpc } from "#client/v3/rpc.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { DEFAULT_PEER_URL } from "#etcd/config/node-flags.ts";
+import { matchesSchema } from "#lib/schema.ts";
+import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+
+/** The proxy's start waits at most this long for each request. */
+const TIMEOUT_MS = 2000;
+
+/**
+ * Makes one attempt to register with a full token. It ignores failures, because a proxy works without being listed,
+ * and the service records why it rejects a registration.
+ */
+export async function registerProxy(config: NodeConfig, signal: AbortSignal): Promise<void> {
+  // An ID is a hash of the peer URLs, so all proxies with the default URL would share one.
+  if (config.advertisePeerUrls.join() === DEFAULT_PEER_URL) return;
+  await register(config, signal).catch(() => undefined);
+}
+
+async function register(config: NodeConfig, signal: AbortSignal): Promise<void> {
+  const { name, advertisePeerUrls: peerUrls, discovery, discoveryV3: v3 } = config;
+  const openService = (url: string) => ({
+    ...createTokenService(url, v3 ?? config.discoveryTls, config.discoveryProxy),
+    timeoutMs: TIMEOUT_MS,
+    signal,
+  });
+  const urls = v3 === undefined ? [discovery] : listTokenHttpUrls(v3).map(String);
+  // Other services have no status, so nothing is written to them.
+  const status = await Promise.any(urls.map((url) => requestStatus(openService(url))));
+  if (!matchesSchema(TOKEN_STATUS, status) || status.state !== "complete") return;
+  if (status.members.some((member) => member.peer_urls.some((url) => peerUrls.includes(url)))) return;
+  const id = formatId(computeMemberId(peerUrls, v3?.token ?? discovery));
+  const value = formatMemberValue(name, peerUrls);
+  if (v3 === undefined) {
+    await sendV2(openService(discovery), { type: "register", id, value });
+    return;
+  }
+  const rpc = await openDiscoveryRpc({ ...v3, requestTimeoutMs: TIMEOUT_MS });
+  await rpc.put(`${getRegistryFolder(v3.token)}/members/${id}`, value).finally(() => rpc.close());
+}
