@@ -51,7 +51,10 @@ test("three nodes form a cluster with a token, and a fourth becomes a proxy", as
   await proxy.program.waitForOutput(PROXY_READY);
   await expectOneCluster(proxy, members);
   const status = await send(`${url}?status`);
-  expect(JSON.parse(status)).toMatchObject({ missing: 0, members: NAMES.map(() => ({ role: "member" })) });
+  expect(JSON.parse(status)).toMatchObject({
+    missing: 0,
+    members: [...NAMES.map(() => ({ role: "member" })), { name: "m4", role: "proxy" }],
+  });
 });
 
 test("three nodes form a cluster from the service's SRV records", async (context) => {

@@ -50,7 +50,7 @@ async function openToken(protocol: string) {
   return {
     configure,
     start: (...more: string[]) => bootstrap(configure(...more), TOOLS),
-    async list() {
+    list: async () => {
       const { members, refusals } = await client.status(url);
       return [...members.map(({ name, role }) => `${role} ${name}`), ...refusals.map(({ reason }) => reason)];
     },

@@ -85,6 +85,7 @@ export function createRealMembers(lab: Lab, etcd: EtcdBinaries, token: TokenHist
           `--discovery-token=${parseToken(token.url)}`,
           `--discovery-endpoints=${new URL(token.url).origin}:443`,
           "--discovery-insecure-transport=false",
+          "--discovery-fallback=exit",
         ];
   return {
     async add() {
