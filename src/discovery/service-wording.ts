@@ -1,8 +1,10 @@
 /** Rewords the service's log for a terminal, and turns its ready line into a banner. */
+
 import { MSG } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
+import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import type { SignInLink } from "./access/sign-in-link.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { buildFirstCommand } from "./first-command.ts";
@@ -44,9 +46,10 @@ export function createServiceWording(options: ServeOptions, link?: SignInLink): 
         };
       }
       case "member registered" satisfies TokenEvent: {
-        const how = role === "member" ? "" : ` as a ${formatFieldValue(role)}`;
+        const total =
+          role === "proxy" ? describeRoles(Number(size), Number(registered) - Number(size)) : count;
         return {
-          text: `member ${quoteIfNeeded(formatFieldValue(name))} registered${how} (${count})`,
+          text: `${formatFieldValue(role)} ${quoteIfNeeded(formatFieldValue(name))} registered (${total})`,
           fields: rest,
         };
       }

@@ -70,6 +70,8 @@ test.for(["open", "signed"])(
       flags: [],
     });
     await proxy.program.waitForOutput(/ready to proxy/);
+    const status = await fetch(`${kind === "open" ? url : withoutSecret(url)}?status`);
+    expect(await status.json()).toMatchObject({ proxies: kind === "open" ? 1 : 0 });
     await eventually(
       "the proxy forwards",
       async () => observe(await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,

@@ -21,6 +21,7 @@ import {
   isPermanent,
   isSealed,
   isUnconfirmed,
+  listProxies,
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
@@ -73,6 +74,7 @@ export function buildTokenStatus(
     summary: summarizeMembers(cluster, discovery.systemNow()),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
+    proxies: listProxies(cluster).length,
     missing: countVacancies(cluster),
     members: listStatusMembers(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),

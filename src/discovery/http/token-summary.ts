@@ -7,6 +7,7 @@ import {
   getClusterState,
   hasRegistered,
   isSealed,
+  listProxies,
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
@@ -27,6 +28,7 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
     state: getClusterState(cluster),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
+    proxies: listProxies(cluster).length,
     reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
     health: health?.state,
     checked_at: toOptionalIsoTime(health?.checkedAt),
@@ -66,9 +68,6 @@ export function findTokenProblem(cluster: TokenCluster, now: number): TokenProbl
     };
   }
   if (health !== undefined) return worst && { kind: "incomplete", text: worst.problem };
-  const late = cluster.members.length - cluster.size;
-  if (late > 0)
-    return { kind: "fault", text: `${plural(late, "machine")} registered after the cluster was full` };
   if (isSealed(cluster)) return undefined;
   const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   return registered === 0

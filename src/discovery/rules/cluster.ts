@@ -156,6 +156,11 @@ export function listRegisteredVoters(cluster: TokenCluster): readonly TokenMembe
   return cluster.members.slice(0, cluster.size);
 }
 
+/** Returns the machines that registered after the cluster was full. */
+export function listProxies(cluster: TokenCluster): readonly TokenMember[] {
+  return cluster.members.slice(cluster.size);
+}
+
 /** Returns the last index that the creation of a cluster has used, including its declared members. */
 export function getLastCreationIndex(cluster: TokenCluster): number {
   return cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;

@@ -63,7 +63,7 @@ export interface TokenQuery {
   /** Selects the tokens that have an open refusal (see `listOpenRefusals`). */
   readonly refused?: boolean | undefined;
   /**
-   * Allows the store to skip the open tokens that have no refusals, and either no members or exactly their size. Those
+   * Allows the store to skip the open tokens that have no refusals, and either no members or at least their size. Those
    * cannot need attention, and most tokens are like that.
    */
   readonly skipsOrdinary?: boolean | undefined;

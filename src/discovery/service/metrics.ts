@@ -62,6 +62,7 @@ export class ServiceMetrics {
           .map(([endpoint, { seconds }]) => ({ labels: { endpoint }, histogram: seconds })),
     );
     registerProcessMetrics(this.registry);
+    for (const role of ["member", "proxy"]) this.#registrations.inc({ role, repeated: "false" }, 0);
     for (const kind of ["connections", "polls"]) this.clientLimitRejections.inc({ of: kind }, 0);
     this.#metrics.computedGauge(
       "quorate_long_polls_open",

@@ -7,7 +7,15 @@ export const PAGE_TOKENS_MAX = 500;
 export interface TokenSummary
   extends Pick<
     TokenStatus,
-    "label" | "state" | "size" | "registered" | "created_at" | "expires_at" | "health" | "checked_at"
+    | "label"
+    | "state"
+    | "size"
+    | "registered"
+    | "proxies"
+    | "created_at"
+    | "expires_at"
+    | "health"
+    | "checked_at"
   > {
   /** Hash of the token, which identifies it in the log. */
   readonly hash: string;

@@ -1,6 +1,7 @@
 /** Formats the output of `quorate token` for people. */
 
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -24,7 +25,7 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
       token.label,
       token.created_by,
       formatHealth(token, now) ?? token.state,
-      `${Math.min(token.registered, token.size)}/${token.size}`,
+      `${Math.min(token.registered, token.size)}/${token.size}${token.proxies ? `, ${plural(token.proxies, "proxy", "proxies")}` : ""}`,
       formatRoughDuration(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : formatRoughDuration(Date.parse(token.expires_at) - now),
       token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),

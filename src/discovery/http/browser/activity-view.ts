@@ -55,6 +55,11 @@ export class ActivityView {
     this.#outages = activity.outages.filter(([from, to]) => to > this.#from && from < activity.now);
   }
 
+  /** The first start with this registry, in milliseconds since 1970. */
+  get since(): number {
+    return this.#activity.since;
+  }
+
   /** Milliseconds since 1970. */
   get lastBackupAt(): number | undefined {
     return this.#activity.lastBackupAt;

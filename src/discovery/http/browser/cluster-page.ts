@@ -4,6 +4,7 @@ import { html } from "hono/html";
 import {
   hasRegistered,
   isSealed,
+  listProxies,
   listRegisteredVoters,
   type RefusedRegistration,
   type TokenCluster,
@@ -26,6 +27,7 @@ import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
+import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import {
   badge,
@@ -90,7 +92,7 @@ export function renderClusterPage(view: ClusterPageData): PageContent {
 ${section("address", "Discovery URL", renderDiscoveryUrl(view))}
 ${section("members", "Members", renderMembers(view))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
-${section("late", "Registered after the cluster was full", renderLateMembers(view))}
+${section("proxies", "Proxies", renderProxies(view))}
 ${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : renderStartSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
 ${section("token", "About this token", renderTokenFacts(view))}
@@ -121,7 +123,7 @@ function renderRunningPage(view: ClusterPageData, health: ReportedVerdict): Page
 ${section("address", "", undefined)}
 ${section("members", "Members", renderCurrentMembers(view, health))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
-${section("late", "", undefined)}
+${section("proxies", "", undefined)}
 ${section("start", "Add or replace a machine", renderStartSection(cluster, view, view.root))}
 ${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
 ${section("token", "About this token", renderTokenFacts(view))}
@@ -183,8 +185,9 @@ function describeProgress(
   const { cluster } = view;
   const { size } = cluster;
   const all = plural(size, "member");
-  if (registered === size)
-    return ["good", `Complete: ${size} of ${all} registered`, `Discovery is done. ${HEALTH_UNKNOWN}`];
+  const proxies = listProxies(cluster).length;
+  const machines = proxies > 0 ? describeRoles(size, proxies) : `${size} of ${all} registered`;
+  if (registered === size) return ["good", `Complete: ${machines}`, `Discovery is done. ${HEALTH_UNKNOWN}`];
   if (isSealed(cluster))
     return ["good", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
   if (hasFoundingEnded(cluster, view.now))
@@ -226,12 +229,12 @@ function renderMoreLink(count: number): Markup | "" {
   return count > 0 ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>` : "";
 }
 
-function renderLateMembers({ cluster, now }: ClusterPageData): Markup | undefined {
-  const extras = cluster.members.slice(cluster.size);
+function renderProxies({ cluster, now }: ClusterPageData): Markup | undefined {
+  const extras = listProxies(cluster);
   if (extras.length === 0) return undefined;
   const shown = takeFitting(extras, formatRowText);
-  return html`<p class="hint">These machines run as proxies or have exited. Check their logs.</p>
-<ol class="members">${shown.map((member) => renderRow(member, now, badge("neutral", "Not a member")))}</ol>${renderMoreLink(extras.length - shown.length)}`;
+  return html`<p class="hint">These machines registered after the cluster was full, so they forward requests to the members, unless they were set to exit or run etcd 3.6 or newer.</p>
+<ol class="members">${shown.map((member) => renderRow(member, now, badge("good", "Proxy")))}</ol>${renderMoreLink(extras.length - shown.length)}`;
 }
 
 function renderRefusals({ cluster, now }: ClusterPageData, isComplete: boolean): Markup | "" {

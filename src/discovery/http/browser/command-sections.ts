@@ -119,6 +119,6 @@ function renderDigCommand(context: CommandContext): Markup | "" {
 
 function describeLateMember({ members }: TokenCluster): string {
   if (members.find(hasRegistered)?.protocol === "v3")
-    return "The cluster is full, so another member that uses this token exits.";
-  return "Another member that uses the discovery URL becomes a proxy. quorate node forwards all requests, while etcd 3.5 and older only forward the v2 API, and etcd 3.6 exits instead.";
+    return "Another quorate node that uses this token becomes a proxy, and is listed here if it has its own peer URL. etcd exits instead.";
+  return "Another member that uses the discovery URL becomes a proxy. quorate node forwards all requests, and is listed here if it has its own peer URL. The proxy of etcd 3.5 and older only forwards the v2 API, cannot restart until you move the folder “member” out of its data directory, and is not listed if it starts after the cluster is full. etcd 3.6 exits instead.";
 }

@@ -97,15 +97,20 @@ export function checkDelegation(
 
 /**
  * Checks the age of the last backup.
- * @param isExpected False for a service that somebody is only trying out.
+ * @param expectedSince The service's first start. Undefined for a service that somebody is only trying out.
  */
-export function checkBackup(lastAt: number | undefined, isExpected: boolean, now: number): ServiceCheck {
+export function checkBackup(
+  lastAt: number | undefined,
+  expectedSince: number | undefined,
+  now: number,
+): ServiceCheck {
   const link: Link = ["Backup", "docs/discovery/production#back-up"];
   const summary = lastAt === undefined ? "None recorded" : html`Last taken ${renderTimeAgo(lastAt, now)}`;
   if (lastAt !== undefined && now - lastAt <= BACKUP_AGE_MS_MAX) return { link, tone: "good", summary };
-  if (!isExpected) return { link, tone: "neutral", summary };
+  if (expectedSince === undefined) return { link, tone: "neutral", summary };
   const problems = ["run `quorate registry backup` daily, for example with `quorate-backup@discovery.timer`"];
-  return { link, tone: "warning", summary, problems };
+  const isDue = now - (lastAt ?? expectedSince) > BACKUP_AGE_MS_MAX;
+  return { link, tone: isDue ? "warning" : "neutral", summary, problems };
 }
 
 export function checkStorage(storage: StorageState): ServiceCheck {

@@ -33,6 +33,7 @@ import {
   formatListPath,
   type ListView,
   renderAttentionSection,
+  renderClustersSection,
   renderListPage,
   renderScanNotice,
   SEARCH_LENGTH_MAX,
@@ -92,11 +93,10 @@ export function createConsole(services: HttpServices): App {
     const scanned = await scan.read();
     const own = { ...scanned, tokens: scanned.tokens.slice(0, scanned.ownCount), count: scanned.ownCount };
     const view = await loadListView(services, c, getLinks(c), own, query, OVERVIEW_TOKENS);
+    const all = await loadListView(services, c, getLinks(c), own, { ...query, filter: "all" }, PAGE_TOKENS);
+    const clusters = html`${renderAttentionSection(view)}${renderClustersSection(all, view.clusters.length > 0)}`;
     const period = getQueryParameters(c).get("period") === "month" ? "month" : "day";
-    return serveConsolePage(
-      c,
-      await overview.render(getRootPath(c), period, scanned, renderAttentionSection(view)),
-    );
+    return serveConsolePage(c, await overview.render(getRootPath(c), period, scanned, clusters));
   });
   app.get("/admin/sign-in", (c) => seeOther(`${getRootPath(c)}admin`));
   app.get("/admin/list", async (c) => {

@@ -1,15 +1,17 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import {
   assessTokenHealth,
   getWantedSize,
   hasFoundingEnded,
+  listCurrentVoters,
 } from "#discovery/rules/signed/current-members.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
+import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import { badge, banner, type Markup } from "#wire/web/components.ts";
 import type { PageContent } from "#wire/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
@@ -17,7 +19,7 @@ import { getHealthBadgeText } from "../browser/health-view.ts";
 import { renderTimeAgo } from "../browser/time-text.ts";
 import { countRegistered } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
-import type { AttentionResult } from "./attention-scan.ts";
+import { type AttentionResult, rankAttention } from "./attention-scan.ts";
 import { FILTERS, type ListQuery, type TokenFilter } from "./select-tokens.ts";
 import type { TokenLinks } from "./token-links.ts";
 
@@ -41,6 +43,9 @@ export const SEARCH_LENGTH_MAX = 400;
 const REASON_LENGTH_MAX = 100;
 /** The page mentions a scan's age only once the scan is this old. */
 const SCAN_AGE_MS_MIN = 60_000;
+/** A longer list of members' names is truncated. */
+const NAMES_LENGTH_MAX = 60;
+const OVERVIEW_CLUSTERS = 10;
 const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
 
 /** Returns the list's path and query, relative to the root. */
@@ -58,7 +63,7 @@ export function renderListPage(view: ListView): PageContent {
   if (counts.all === 0 && clusters.length === 0)
     return {
       title,
-      main: html`<h1>${title}</h1>${notice}<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`,
+      main: html`<h1>${title}</h1>${notice}${renderNoTokens(root)}`,
     };
   // The counts ignore the search, so they would contradict its results.
   const count = (filter: TokenFilter): Markup | "" => {
@@ -87,6 +92,31 @@ export function renderAttentionSection(view: ListView): Markup | "" {
   const total = counts.attention === undefined ? "" : ` ${formatCount(counts.attention)}`;
   const more = html`<p class="pager"><a href="${root}${formatListPath(query)}">Show all${total}</a></p>`;
   return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${renderTable(view)}${next === undefined ? "" : more}</section>`;
+}
+
+/** Renders the overview's list of the clusters that need no attention. */
+export function renderClustersSection(view: ListView, followsAttention: boolean): Markup | "" {
+  const { root, now } = view;
+  const clusters = view.clusters
+    .filter((it) => rankAttention(it, now) === undefined)
+    .slice(0, OVERVIEW_CLUSTERS);
+  if (clusters.length === 0 && followsAttention) return "";
+  const content =
+    view.counts.all === 0
+      ? renderNoTokens(root)
+      : html`${clusters.length === 0 ? "" : renderTable({ ...view, clusters })}<p class="pager"><a href="${root}admin/list">Show all clusters</a></p>`;
+  return html`<section aria-labelledby="clusters"><h2 id="clusters">${followsAttention ? "Other clusters" : "Clusters"}</h2>${content}</section>`;
+}
+
+function renderNoTokens(root: string): Markup {
+  return html`<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`;
+}
+
+/** Returns a cluster's label, or else its domain, or else its members' names. */
+export function findClusterName(cluster: TokenCluster): string | undefined {
+  const names = listCurrentVoters(cluster).flatMap(({ name }) => name || []);
+  const members = toPrintable(truncate(names.toSorted().join(", "), NAMES_LENGTH_MAX));
+  return cluster.label ?? cluster.domain ?? (members || undefined);
 }
 
 /** Renders a notice if the scan of a large registry is unfinished, old or truncated. */
@@ -122,18 +152,23 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
 }
 
 function renderTable(view: ListView): Markup {
-  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
+  return html`<table class="tokens"><thead><tr><th>Cluster</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
 }
 
 function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Markup {
-  const { label, domain, createdBy, createdFrom } = cluster;
+  const { createdBy, createdFrom } = cluster;
   const hash = hashToken(cluster.token);
-  const name = label ?? domain;
+  const name = findClusterName(cluster);
+  const proxies = listProxies(cluster).length;
+  const members =
+    proxies > 0
+      ? describeRoles(cluster.size, proxies)
+      : `${countRegistered(cluster)} of ${getWantedSize(cluster)}`;
   const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
   const { state, checkedAt } = assessTokenHealth(cluster, now) ?? {};
   const age =
     checkedAt === undefined || state === "silent"
       ? ""
       : html`${reason && ", "}checked ${renderTimeAgo(checkedAt, now)}`;
-  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, now)}<small>${toPrintable(reason)}${age}</small></td><td>${countRegistered(cluster)} of ${getWantedSize(cluster)}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
+  return html`<tr><td><a href="${root}admin/token?id=${links.createId(cluster)}">${name ?? hash}</a><small>${name === undefined ? "" : hash}</small></td><td>${renderStatusBadge(cluster, now)}<small>${toPrintable(reason)}${age}</small></td><td>${members}</td><td>${renderTimeAgo(cluster.createdAt, now)}<small>${createdBy ?? createdFrom}</small></td></tr>`;
 }

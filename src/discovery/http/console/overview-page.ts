@@ -1,4 +1,4 @@
-/** The console's overview page: the state of the service, and its activity in the last day or month. */
+/** The console's overview page: the clusters, the state of the service, and its activity in the last day or month. */
 
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
@@ -38,14 +38,14 @@ export class OverviewPage {
 
   /**
    * Renders the page. Its links select the period with `?period=`.
-   * @param clusters The list of the operator's clusters that need attention.
+   * @param clusters The lists of clusters, with which the page opens.
    * @throws EnvironmentError if the registry cannot be read.
    */
   async render(
     root: string,
     period: Period,
     attention: AttentionResult,
-    clusters: Markup | "",
+    clusters: Markup,
   ): Promise<PageContent> {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
     const view = await ActivityView.open(discovery, period);
@@ -54,7 +54,7 @@ export class OverviewPage {
     const checks = [
       checkCertificate(this.#readCertificate(), certificate?.renewal, now),
       checkDelegation(this.#readZones(now), options.publicHost !== undefined, now),
-      checkBackup(view.lastBackupAt, signInLink === undefined, now),
+      checkBackup(view.lastBackupAt, signInLink === undefined ? view.since : undefined, now),
       checkStorage(storage),
       checkFrontEnds(frontEnds?.listPeers()),
       checkClusters(attention),
@@ -77,8 +77,9 @@ export class OverviewPage {
     return {
       title: "Overview",
       main: html`${renderVerdict(checks)}
-<ul class="members checks" aria-label="Checks">${checks.map((check) => renderCheck(check, root))}</ul>
 ${clusters}
+<h2>Service</h2>
+<ul class="members checks" aria-label="Checks">${checks.map((check) => renderCheck(check, root))}</ul>
 <h2>Activity</h2>
 <nav class="views" aria-label="Period">${tabs}</nav>
 ${view.renderCharts(series)}

@@ -1,7 +1,7 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { isPermanent, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isPermanent, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import {
@@ -12,6 +12,7 @@ import {
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
+import type { ReportedMember } from "#wire/signed/messages.ts";
 import { banner, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
 import type { PageContent } from "#wire/web/page.ts";
 import { sortByName } from "#wire/web/sort-by-name.ts";
@@ -21,7 +22,7 @@ import { renderDate } from "../browser/time-text.ts";
 import { getDiscoveryUrl } from "../key-path.ts";
 import { summarizeMembers } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
-import { formatListPath, renderStatusBadge } from "./list-page.ts";
+import { findClusterName, formatListPath, renderStatusBadge } from "./list-page.ts";
 
 const EXTENSIONS = { "1d": "1 day", "7d": "7 days", "30d": "30 days", "365d": "1 year" };
 /** The maximum number of members shown. The cluster's own page lists more. */
@@ -55,15 +56,25 @@ export function renderTokenPage(
     Expires:
       expiresAt === undefined ? `never${isPermanent(cluster) ? " (permanent)" : ""}` : renderDate(expiresAt),
   }).filter(([, value]) => value !== undefined);
-  const members = sortByName(listCurrentMembers(cluster).slice(0, MEMBERS_MAX));
-  const hidden = listCurrentMembers(cluster).length - members.length;
+  const renderMachines = (
+    heading: string,
+    all: readonly Pick<ReportedMember, "id" | "name" | "peerUrls">[],
+  ): Markup | "" => {
+    if (all.length === 0) return "";
+    const rows = sortByName(all.slice(0, MEMBERS_MAX)).map(
+      ({ id: member, name, peerUrls }) =>
+        html`<li><b>${toPrintable(name) || "New member"}</b><span class="url">${toPrintable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && renderMemberHealth(cluster, health, member)}</li>`,
+    );
+    const hidden = all.length - rows.length;
+    return html`<section><h2>${heading}</h2><ol class="members brief">${rows}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`;
+  };
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + getDiscoveryUrl({ ...cluster, members: [] }, "").slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
 <h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
 ${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-${members.length === 0 ? "" : html`<section><h2>Members</h2><ol class="members brief">${members.map(({ id: member, name, peerUrls }) => html`<li><b>${toPrintable(name) || "New member"}</b><span class="url">${toPrintable(truncate(peerUrls.join(" "), URLS_LENGTH_MAX))}</span>${health && renderMemberHealth(cluster, health, member)}</li>`)}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`}
+${renderMachines("Members", listCurrentMembers(cluster))}${renderMachines("Proxies", listProxies(cluster))}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}
 <div class="actions">${
     expiresAt === undefined
@@ -139,6 +150,6 @@ function renderConfirmation(
   };
 }
 
-function getDisplayName({ label, domain, token }: TokenCluster): string {
-  return label ?? domain ?? `Token ${hashToken(token)}`;
+function getDisplayName(cluster: TokenCluster): string {
+  return findClusterName(cluster) ?? `Token ${hashToken(cluster.token)}`;
 }

@@ -53,7 +53,7 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
        AND (:state IS NULL OR (:state = 'waiting') = (sealed_index IS NULL))
        AND (NOT :refused OR refusals IS NOT NULL)
        AND (NOT :skipsOrdinary OR refusals IS NOT NULL OR signed IS NOT NULL
-         OR (SELECT count(*) FROM members WHERE cluster = clusters.created_index) NOT IN (0, size))
+         OR (SELECT count(*) FROM members WHERE cluster = clusters.created_index) BETWEEN 1 AND size - 1)
        AND (:hash IS NULL OR token_hash(token) = :hash)
        AND (:word IS NULL OR domain_path IS NOT NULL OR instr(lower(${SEARCHED_FIELDS}), :word)
          OR (:word NOT GLOB '*[^0-9a-f]*' AND instr(token_hash(token), :word)))

@@ -43,18 +43,34 @@ test.for(["day", "month"] as const)("the overview of a %s shows all six figures 
   expect(page).toContain("All systems operational");
 });
 
+test("the overview opens with the clusters, by label or members, and proxies are no problem", async () => {
+  const { read, createToken, put } = await open();
+  await createToken("?size=3&label=payments");
+  const path = await createToken("?size=3");
+  for (const n of [1, 2, 3, 4, 5, 6]) await put(`${path}/a${n}`, `<m${n}>=http://10.0.1.${n}:2380`);
+  const page = await read();
+  expect(page).toMatch(/All systems operational.*>payments<.*>Certificate</s);
+  expect(page).toMatch(/>&lt;m1&gt;, &lt;m2&gt;, &lt;m3&gt;<.*Complete.*>3 members, 3 proxies</s);
+  const id = /token\?id=(\w+)">&lt;m1/.exec(page)?.[1];
+  expect(await read(`/token?id=${id}`)).toMatch(/>Proxies<.*&lt;m4&gt;/s);
+});
+
+test("a service that is younger than two days is not warned about its first backup", () => {
+  expect(checkBackup(undefined, DAY_MS, 2 * DAY_MS).tone).toBe("neutral");
+});
+
 test("on a public service, only clusters that were created with a key change the verdict, and they are listed first", async () => {
   const options = readOptions("--public=discovery.example.com", "--listen-http=http://127.0.0.1:0");
   const { read, discovery, createToken, put } = await open({ options: { ...options, listenDns: [] } });
   const caller = { from: "127.0.0.1", keyName: "ops" };
   const { token } = await discovery.create({ size: 2, label: "ours", baseUrl: "", caller });
-  const foreign = await createToken("?size=1&label=theirs");
+  const foreign = await createToken("?size=3&label=theirs");
   await put(`${foreign}/a1`, "infra1=http://10.0.1.11:2380");
-  await put(`${foreign}/a2`, "infra2=http://10.0.1.12:2380");
+  await put(`${foreign}/a2`, "infra1=http://10.0.1.12:2380");
   expect(await read()).toMatch(/All systems operational.*not counting 1 created without a key/s);
 
   await put(`/${token}/a1`, "infra1=http://10.0.1.11:2380");
-  expect(await read()).toMatch(/See below: Clusters.*1 cluster needs attention, not counting 1.*>ours</s);
+  expect(await read()).toMatch(/See below: Clusters.*>ours<.*1 cluster needs attention, not counting 1/s);
   expect(await read()).not.toContain("theirs");
   expect(await read("/list?filter=attention")).toMatch(/>ours<.*>theirs</s);
 });
@@ -111,7 +127,7 @@ test("a certificate is a warning when its renewal fails or its end is near, and 
 });
 
 test("a missing or old backup and a nearly full registry are warnings", () => {
-  const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, true, 3 * DAY_MS).tone);
+  const backups = [undefined, 0, 2 * DAY_MS].map((time) => checkBackup(time, 0, 3 * DAY_MS).tone);
   expect(backups).toEqual(["warning", "warning", "good"]);
   const getTone = (state: Partial<StorageState>) =>
     checkStorage({ limit: 100, free: 50, protected: 0, protectedLimit: 50, ...state } as StorageState).tone;

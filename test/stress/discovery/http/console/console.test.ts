@@ -188,9 +188,9 @@ test("the overview lists the first five clusters that need attention, and links 
   const { create, names, text } = await open();
   await create("done", 1, "a");
   expect(await text("../admin")).not.toContain("Needs attention");
-  await create("late", 1, "a", "b");
+  await create("refused", 2, "a", "a");
   for (const label of ["a", "b", "c", "d", "e"]) await create(label, 2, "a");
-  await expect.poll(() => names("../admin")).toEqual(["late", "e", "d", "c", "b"]);
+  await expect.poll(() => names("../admin")).toEqual(["refused", "e", "d", "c", "b", "done"]);
   expect(await text("../admin")).toContain('admin/list?filter=attention">Show all 6<');
 });
 
@@ -204,7 +204,9 @@ test("a sign-in returns only to a page of the console", async () => {
 
 test("the list begins with the newest token, its attention filter with the faults, and both follow changes", async () => {
   const { create, names, text, put } = await open();
-  await create("late", 1, "a", "b");
+  const late = await create("late", 1, "a");
+  await put(`${late}/a0`, "b=http://10.0.0.1:2380");
+  await expect.poll(() => names("list?filter=attention")).toEqual(["late"]);
   const half = await create("half", 2, "a");
   await create("unused");
   await create("done", 1, "a");
@@ -330,7 +332,7 @@ test("a search finds old and new tokens across many reads of the store", async (
 
 test("a visit does not wait for the scan of a large registry, which keeps only the most urgent clusters", async () => {
   const { create, discovery } = await open();
-  const late = await create("late", 1, "a", "b");
+  const refused = await create("refused", 2, "a", "a");
   for (const label of ["a", "b", "c"]) await create(label, 2, "a");
   const gate = Promise.withResolvers<void>();
   const list = vi.fn<typeof discovery.list>(async (query) => {
@@ -346,13 +348,14 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
   await scan.read();
   expect(list.mock.calls.filter(([{ cursor }]) => cursor === undefined)).toHaveLength(1);
   gate.resolve();
-  await expect.poll(() => scan.read()).toMatchObject({ count: 4, tokens: [late.slice(1)] });
+  await expect.poll(() => scan.read()).toMatchObject({ count: 4, tokens: [refused.slice(1)] });
 });
 
 test("the first page of a large registry reads only its own tokens, and gives no number that it has not counted", async () => {
   const { create, discovery, text } = await open();
   await Promise.all(Array.from({ length: 1000 }, () => discovery.create({ size: 3, baseUrl: "" })));
-  await create("late", 1, "a", "b");
+  await create("proxied", 1, "a", "b");
+  await create("half", 2, "a");
   const list = vi.spyOn(discovery, "list");
   const countRead = async (): Promise<number> => {
     const pages = await Promise.all(list.mock.results.map(({ value }) => value as Promise<ClusterPage>));
