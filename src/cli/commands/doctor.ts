@@ -112,7 +112,10 @@ export const doctor = defineCommand({
       },
       services,
     );
-    const sections = [...units.map(({ section }) => section), ...found];
+    const sections = [
+      ...units.map(({ section }) => section),
+      ...found.map(({ name, seen, findings }) => ({ name, seen, findings })),
+    ];
     process.stdout.write(
       json
         ? `${JSON.stringify({ well: isHealthy(sections), sections }, undefined, 2)}\n`

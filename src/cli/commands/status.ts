@@ -1,29 +1,49 @@
 /** `quorate status`: asks every machine of a cluster, and says what is wrong and what to do. */
 
+import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
-import { assessCluster, type ClusterVerdict, type StatusRow } from "#agent/rules/health/assess-cluster.ts";
+import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { findJoinUrl } from "#client/signed/find-join-url.ts";
-import { isSigned, toPageUrl } from "#client/signed/join-url.ts";
-import { boolean } from "#lib/flags/flags.ts";
+import { isJoinUrl, isSigned, toPageUrl } from "#client/signed/join-url.ts";
+import { UsageError } from "#lib/errors.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
+import { boolean, type FlagValues, type MergedGroups, text } from "#lib/flags/flags.ts";
+import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
+import { checkNoArguments } from "#lib/flags/parse.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
+import { diagnose } from "#tools/doctor/diagnose.ts";
+import { chooseClusterState, listMachines, type MachineRow } from "#tools/doctor/summarize-cluster.ts";
 import { isServed, locateFolder, sendControlRequest } from "#tools/up/control-socket.ts";
 import type { ClusterFolder } from "#tools/up/folder.ts";
 import { describeRole, formatStatusTable, type LocalVerdict } from "#tools/up/table.ts";
+import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import { formatCountdown } from "#wire/health/check-availability.ts";
 import { defineCommand } from "../support/command.ts";
 import { AGENT_FLAGS, type AgentValues, openAgents } from "../support/open-agents.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
 import { surveyAgents } from "../support/survey-agents.ts";
 
-const FLAGS = { ...AGENT_FLAGS, Output: { json: boolean("print the status as JSON") } };
+const FLAGS = {
+  ...AGENT_FLAGS,
+  "TLS for the members' client ports, with a discovery URL": {
+    cacert: text("CA bundle to verify the members with (PEM)", "", "FILE"),
+    cert: text("client certificate (PEM)", "", "FILE"),
+    key: text("private key for --cert (PEM)", "", "FILE"),
+  },
+  ...NAME_SERVER_FLAGS,
+  Output: { json: boolean("print the status as JSON") },
+};
+
+/** The timeout of each request for a discovery URL, as in `quorate doctor`. */
+const TIMEOUT_MS = 5000;
 
 const HELP = `quorate status: show the health of a cluster and each of its machines
 
-Usage: quorate status [--json] [FLAGS]
+Usage: quorate status [--json] [FLAGS] [DISCOVERY_URL]
 
 Prints one row for each machine, followed by any problems and what to do about them. LAG is the
 number of log entries by which a member is behind the leader. The command also shows where the
@@ -33,7 +53,10 @@ you replace the secret, it says which step is safe, and which machines remain. I
 The command asks each machine's agent directly, so it needs a route to port 2384. It only uses the
 discovery service to find the machines.
 
-Without a join URL, the command shows the cluster that \`quorate up\` has started from this
+With a discovery URL, there are no agents, so the command asks the members at their peer and client
+URLs, as \`quorate doctor\` does. It also lists the proxies that have registered, but does not check them.
+
+Without any URL, the command shows the cluster that \`quorate up\` has started from this
 directory, or the one in --data-dir. Unless that cluster is signed, you get the table of \`quorate up\`.
 
 Exit codes: 0 the cluster is healthy, 1 it is degraded or no machine answers, 2 bad usage, 3 it is
@@ -57,18 +80,26 @@ export const status = defineCommand({
   help: HELP,
   examples: [
     "# Check a cluster\nquorate status",
+    '# Show the members and proxies of a discovery URL\nquorate status "$URL"',
     "# Without the discovery service, one machine is enough to find the others\nquorate status --machine 10.0.1.11",
   ],
-  async run(given) {
+  argumentsMax: 1,
+  async run(flags, args) {
+    checkNoArguments(args.filter((arg) => isJoinUrl(arg) || !/^https?:/.test(arg)));
+    const [url] = args;
+    if (url !== undefined && !isSigned(url)) return showToken(url, flags);
+    const given = { ...flags, joinUrl: url ?? flags.joinUrl };
     const local = await findLocalCluster(given);
     if (local !== undefined && local.read()?.bootstrap !== "signed")
       return showLocalCluster(local, given.json);
     const values =
       local === undefined ? given : { ...given, dataDir: "", secretFile: local.locate("join-url") };
+    const joinUrl = resolveJoinUrl(values);
+    if (/^https?:/.test(joinUrl) && !isSigned(joinUrl)) return showToken(joinUrl, values);
     const { signal } = new AbortController();
     const { survey, hints } = await surveyAgents(await openAgents(values, signal), signal);
     const verdict = assessCluster(survey, hints);
-    const page = toPageUrl(resolveJoinUrl(values));
+    const page = toPageUrl(joinUrl);
     const lines = values.json ? formatJson(verdict, page) : formatText(verdict, page);
     printLines(lines);
     return EXIT_CODES[verdict.state];
@@ -101,6 +132,47 @@ async function showLocalCluster({ path, socket }: ClusterFolder, isJson: boolean
   return EXIT_CODES[state];
 }
 
+/** Prints what doctor finds out about a token that is not signed. Returns the exit code. */
+async function showToken(url: string, values: FlagValues<MergedGroups<typeof FLAGS>>): Promise<number> {
+  if ((values.cert === "") !== (values.key === ""))
+    throw new UsageError("--cert and --key must be set together");
+  const subject = { tokenUrls: [url], domains: [], endpoints: [], dataDirs: [], nodes: [], services: [] };
+  const sections = await diagnose(subject, {
+    tls: { caFile: values.cacert, certFile: values.cert, keyFile: values.key },
+    peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },
+    serviceTls: getDiscoveryTlsFiles(values),
+    nameServers: values.nameServer,
+    timeoutMs: TIMEOUT_MS,
+    openAgents: (key) => openAgentAccess(key, values),
+  });
+  const state = chooseClusterState(sections);
+  const machines = listMachines(sections);
+  const findings = sections
+    .flatMap((section) => section.findings)
+    .map(({ what, fix, ...finding }) => ({ ...finding, problem: what, advice: fix }));
+  const proxies = machines.filter(({ role }) => role === "proxy").length;
+  const count = machines.length === 0 ? "" : `: ${describeRoles(machines.length - proxies, proxies)}`;
+  const table = [HEADINGS, ...machines.map(toCells)].map((cells) => cells.slice(0, HEADINGS.indexOf("LAG")));
+  printLines(
+    values.json
+      ? JSON.stringify({ state, machines, findings }, undefined, 2).split("\n")
+      : [
+          ...(machines.length === 0 ? [] : [...alignColumns(table), ""]),
+          ...findings.flatMap(formatFinding),
+          `The cluster is ${state}${count}.`,
+        ],
+  );
+  return EXIT_CODES[state];
+}
+
+function formatFinding({
+  severity,
+  problem,
+  advice,
+}: Record<"severity" | "problem" | "advice", string>): string[] {
+  return [`${severity}: ${problem}`, `  fix: ${advice}`, ""];
+}
+
 function printLines(lines: readonly string[]): void {
   exitOnOutputError();
   process.stdout.write(`${lines.map(toPrintable).join("\n")}\n`);
@@ -119,11 +191,7 @@ function formatText(
   const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);
   return [
     ...(rows.length === 0 ? [] : [...table, ""]),
-    ...findings.flatMap(({ severity, problem, advice }) => [
-      `${severity}: ${problem}`,
-      `  fix: ${advice}`,
-      "",
-    ]),
+    ...findings.flatMap(formatFinding),
     ...(rotation === undefined
       ? []
       : [
@@ -150,7 +218,7 @@ function toCells({
   lag,
   waitingFor = "",
   replacesInMs,
-}: StatusRow): readonly string[] {
+}: MachineRow): readonly string[] {
   const countdown = replacesInMs === undefined ? "" : ` (${formatCountdown(replacesInMs)} left)`;
   const size = dbBytes === undefined ? undefined : formatHumanBytes(dbBytes);
   return [name, address, role, health, version, size, lag, waitingFor + countdown].map((cell) =>

@@ -279,6 +279,9 @@ async function diagnoseFounders(
     found = diagnoseToken(token, facts, self, {
       usedDataDirs: data === undefined ? [] : [data.dataDir],
       isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
+      fallsBackToProxy:
+        config.discoveryFallback === "proxy" &&
+        (launch.program === "quorate" || launch.joinArgv !== undefined),
     });
   }
   const { section } = found;

@@ -125,8 +125,8 @@ export async function diagnose(
       sections.push(assessRunningCluster({ ...health, endpoints, now: new Date(), isAutoTls: false }));
   }
   // Hide secrets everywhere, because any message that quotes a setting may contain a join URL.
-  return sections.map(({ name, seen, findings }) => ({
-    name,
+  return sections.map(({ seen, findings, ...rest }) => ({
+    ...rest,
     seen: hideSecrets(seen),
     findings: sortFindings(findings).map((each) => ({
       ...each,

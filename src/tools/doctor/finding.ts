@@ -3,6 +3,7 @@
 import type { Problem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import type { Finding as HealthFinding } from "#wire/health/finding.ts";
+import type { Verdict } from "#wire/health/judge-cluster.ts";
 import type { FindingCode } from "./finding-code.ts";
 
 export interface Finding {
@@ -33,6 +34,9 @@ export interface ReportSection {
   readonly findings: readonly Finding[];
   /** Whether the members or their agents have answered, so that the section has a verdict on the cluster. */
   readonly isJudged?: boolean;
+  /** The machines that the token lists. Like `verdict`, this is only for `quorate status`. */
+  readonly registered?: readonly { name: string; urls: readonly string[]; role: "voter" | "proxy" }[];
+  readonly verdict?: Verdict | undefined;
 }
 
 type CreateFinding = (code: FindingCode, what: string, fix: string) => Finding;

@@ -156,7 +156,7 @@ function listSilentRows({ silent }: ClusterStatus, members: readonly JudgedMembe
   }));
 }
 
-function getRole({ isLearner, health, claim }: JudgedMember): StatusRow["role"] {
+export function getRole({ isLearner, health, claim }: JudgedMember): StatusRow["role"] {
   if (isLearner) return "learner";
   if (health !== "healthy") return "voter";
   return claim === "leader" ? "leader" : "follower";

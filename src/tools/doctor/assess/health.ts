@@ -4,7 +4,7 @@ import { formatMemberLabel, sharesUrl } from "#agent/rules/members.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { plural } from "#lib/plural.ts";
 import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";
-import { judgeCluster } from "#wire/health/judge-cluster.ts";
+import { judgeCluster, type Verdict } from "#wire/health/judge-cluster.ts";
 import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#wire/health/thresholds.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { type Member, newMember, type StatusResponse } from "#wire/proto/gen/rpc.ts";
@@ -50,8 +50,10 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
   // Fall back to the ID, because etcd may reject the request for its member list if authentication is enabled.
   const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
   const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
+  const verdict = input.isJudged || responding.length === 0 ? undefined : judgeEndpoints(input, responding);
   return {
     name: "health",
+    verdict,
     seen:
       responding.length === 0
         ? `no ${needsLogin ? "status" : "response"} from ${endpoints.map(({ url }) => url).join(", ")}`
@@ -67,7 +69,7 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
         return assessEndpoint({ endpoint, member, isAutoTls, now });
       }),
       ...assessClusters(responding),
-      ...(input.isJudged || responding.length === 0 ? [] : judgeEndpoints(input, responding)),
+      ...(verdict?.findings ?? []).map(toDoctorFinding),
       ...assessJoinProgress(input),
       ...assessUnseen(input, responding),
       ...assessLeaderChanges(responding, now),
@@ -84,7 +86,7 @@ export function isMute({ connection, isLate }: EndpointFacts): boolean {
   return isLate === true || MUTE.includes(connection.type);
 }
 
-function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpoint[]): readonly Finding[] {
+function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpoint[]): Verdict {
   const { endpoints, size, newcomerUrls = [] } = input;
   // Without a member list, the endpoints that respond are all that is known.
   const members =
@@ -93,7 +95,7 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
       : responding.map(({ url, status }) =>
           newMember({ id: status.header?.memberId ?? 0n, clientUrls: [url], isLearner: status.isLearner }),
         );
-  const { findings } = judgeCluster({
+  const verdict = judgeCluster({
     hasAgents: false,
     size: input.members.length > 0 ? size : undefined,
     members: members.map((member) =>
@@ -109,9 +111,10 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
   const expected = members
     .filter((member) => member === joining || member.peerUrls.some((url) => newcomerUrls.includes(url)))
     .map(({ name, id }) => name || formatId(id));
-  return findings
-    .filter(({ code, machines }) => code !== "member_unstarted" || !expected.includes(machines[0] ?? ""))
-    .map(toDoctorFinding);
+  const findings = verdict.findings.filter(
+    ({ code, machines }) => code !== "member_unstarted" || !expected.includes(machines[0] ?? ""),
+  );
+  return { ...verdict, findings };
 }
 
 function toMemberFacts(member: Member, endpoint: EndpointFacts | undefined): MemberFacts {

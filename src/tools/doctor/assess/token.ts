@@ -89,6 +89,8 @@ export interface TokenUse {
   readonly usedDataDirs?: readonly string[];
   /** True for a cloud-config, whose machines all start without data. */
   readonly isForNewMachines?: boolean;
+  /** True if the examined member runs quorate's proxy when the cluster is full. */
+  readonly fallsBackToProxy?: boolean;
 }
 
 export const ETCD_37_HINT = "etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token";
@@ -169,11 +171,17 @@ function assessFound(
   const names = members.map(({ name }) => name).toSorted();
   const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
   const isUnused = use.isForNewMachines === true && values.length === 0;
-  const late = values.length - size;
+  const proxies = values.slice(size).flatMap(parseListedMembers);
+  const own = assessSelf(members, missing, self, service?.unconfirmed ?? []);
+  const becomesProxy = use.fallsBackToProxy === true && own[0]?.code === "token_full";
   const seen =
     `${Math.min(size, values.length)} of ${plural(size, "member")} registered` +
-    `${names.length === 0 ? "" : `: ${names.join(", ")}`}${late > 0 ? `; ${late} more registered after the cluster was full` : ""}`;
-  return tokenSection(
+    (names.length === 0 ? "" : `: ${names.join(", ")}`) +
+    (proxies.length === 0
+      ? ""
+      : `; ${plural(proxies.length, "proxy", "proxies")}: ${proxies.map(({ name }) => name).join(", ")}`) +
+    (becomesProxy ? `; the cluster is full, so ${self?.name} becomes a proxy` : "");
+  const section = tokenSection(
     `${seen}${service?.label ? ` (label ${service.label})` : ""}${describeLifetime(service)}`,
     ...(isTrustUnknown === true ? [TRUST_UNKNOWN] : []),
     ...assessUse(use, missing),
@@ -181,10 +189,14 @@ function assessFound(
     ...assessRegistrations(values.slice(0, size)),
     ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
-    ...assessSelf(members, missing, self, service?.unconfirmed ?? []),
+    ...(becomesProxy ? [] : own),
     ...(missing > 0 && !isUnused ? [describeIncomplete(names, missing, self)] : []),
     ...assessSize(size),
   );
+  const registered = [...members, ...proxies].map(
+    (each, rank) => ({ ...each, role: rank < members.length ? "voter" : "proxy" }) as const,
+  );
+  return { ...section, registered };
 }
 
 function describeLifetime(service: ServiceFacts | undefined): string {

@@ -61,3 +61,13 @@ test("a member that would register etcd's default URL is warned before it does",
     "address_unreachable",
   );
 });
+
+test("doctor names the proxies, and accepts a node that will become one", () => {
+  const facts: TokenFacts = { type: "found", size: "1", values: ["a=http://h:1", "b=http://h:2"] };
+  const self = { name: "c", urls: ["http://h:3"], mayReturn: false };
+  expect(assessToken("", facts, self, { fallsBackToProxy: true })).toMatchObject({
+    seen: "1 of 1 member registered: a; 1 proxy: b; the cluster is full, so c becomes a proxy",
+    findings: [],
+  });
+  expect(assessToken("", facts, self).findings).toMatchObject([{ code: "token_full" }]);
+});
