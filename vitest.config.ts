@@ -37,13 +37,13 @@ const BOTH_STORES = {
   ],
   interop: [
     "test/discovery/{service,v3}/**/*.test.ts",
-    "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,new,pages,signed,status,token}.test.ts",
+    "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,members,new,pages,signed,status,token}.test.ts",
     "test/discovery/access/access.test.ts",
     "test/discovery/registry/registry.test.ts",
     "test/discovery/rules/refused-registrations.test.ts",
     "test/stress/discovery/{service/*,http/console/console}.test.ts",
     "test/stress/commands/serve.test.ts",
-    "test/interop/discovery/{conformance,token-bootstrap}.test.ts",
+    "test/interop/discovery/{conformance,dns-cluster,token-bootstrap}.test.ts",
   ],
   system: [
     "test/interop/discovery/**/{discovery-v3,secondaries,token-restart}.test.ts",

@@ -12,6 +12,6 @@ export {
 } from "./tools/up/start-cluster.ts";
 export { type Service, type ServiceOptions, startService } from "./tools/up/start-service.ts";
 export type { PurgeCount, StorageUse, TokenDetails, TokenSummary } from "./wire/discovery/admin-api.ts";
-export type { TokenStatus } from "./wire/discovery/token-status.ts";
+export type { MemberChange, TokenStatus } from "./wire/discovery/token-status.ts";
 
 warnIfStale();

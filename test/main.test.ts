@@ -63,8 +63,8 @@ test("three nodes form a cluster from the service's SRV records", async (context
   const peers = await Promise.all(NAMES.map(async (name) => ({ name, peerPort: await getFreePort() })));
   // The service has no address for the first member's host, and is the only source of the others' addresses.
   const getHost = (name: string): string => (name === "m1" ? "localhost" : "127.0.0.1");
-  const declared = peers.map(({ name, peerPort }) => `member=${name}=http://${getHost(name)}:${peerPort}`);
-  const url = await send(`${service.url}/new?size=3&${declared.join("&")}`);
+  const listed = peers.map(({ name, peerPort }) => `member=${name}=http://${getHost(name)}:${peerPort}`);
+  const url = await send(`${service.url}/new?size=3&${listed.join("&")}`);
   const domain = (await send(`${url}?domain`)).trim();
 
   const resolver = new Resolver();

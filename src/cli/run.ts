@@ -106,7 +106,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   },
   token: {
     group: "Operate the discovery service",
-    summary: "list, show, extend and delete discovery tokens",
+    summary: "list, show, edit, extend and delete discovery tokens",
     load: async () => (await import("./commands/token/token.ts")).token,
   },
   registry: {

@@ -34,7 +34,7 @@ export interface WaitOptions extends CallOptions {
 export interface NewToken {
   /** The number of voting members, usually 3 or 5. */
   readonly size: number;
-  /** Members to declare for DNS bootstrap, each as `NAME=PEER_URL`. */
+  /** Creates a DNS token with these members, each as `NAME=PEER_URL`. Their number must equal `size`. */
   readonly members?: readonly string[] | undefined;
   /** A label that helps the operator find the token, such as `team-a`. */
   readonly label?: string | undefined;

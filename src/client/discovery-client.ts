@@ -24,7 +24,7 @@ import {
   IDEMPOTENCY_KEY_FORM,
   REPLAYED_HEADER,
 } from "#wire/discovery/protocol.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import type { MemberChange, TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import type {
@@ -41,6 +41,7 @@ import type {
 } from "./client-types.ts";
 import { excerpt } from "./http/excerpt.ts";
 import {
+  MEMBER_CHANGE,
   PURGE_RESULT,
   STORAGE_USE,
   TOKEN_DETAILS,
@@ -247,6 +248,19 @@ export class DiscoveryClient {
     return undefined;
   }
 
+  /**
+   * Adds a member to a DNS token, or moves it to another peer URL. This only changes DNS, so the result lists the steps
+   * to take in the cluster. If the token has an owner key, it needs that key or an admin key.
+   */
+  setMember(name: string, member: string, peerUrl: string, options: CallOptions = {}): Promise<MemberChange> {
+    return this.#editMember(name, member, { method: "PUT", query: { url: peerUrl } }, options);
+  }
+
+  /** Removes a member from a DNS token, like `setMember`. Remove it from the cluster first. */
+  removeMember(name: string, member: string, options: CallOptions = {}): Promise<MemberChange> {
+    return this.#editMember(name, member, { method: "DELETE" }, options);
+  }
+
   /** Returns the networks that use the most storage or were rejected most often. It needs an admin key. */
   async showStorage(limit = 100, { signal }: CallOptions = {}): Promise<StorageUse> {
     const response = await send(
@@ -307,8 +321,8 @@ export class DiscoveryClient {
     } = token;
     if (members.length > 0)
       throw new UsageError(
-        "a signed token cannot declare members, because each machine signs its own registration",
-        { advice: "leave them out, or create an open token" },
+        "a signed token cannot list members in advance, because each machine signs its own registration",
+        { advice: "leave them out, or create a DNS token, which is not signed" },
       );
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
@@ -372,6 +386,39 @@ export class DiscoveryClient {
       response,
       TOKEN_DETAILS,
       response.status === 404 ? "token_unknown" : undefined,
+    );
+  }
+
+  async #editMember(
+    name: string,
+    member: string,
+    request: ServiceRequest,
+    options: CallOptions,
+  ): Promise<MemberChange> {
+    // In a URL, `members/..` is the token itself, which DELETE would delete.
+    if (/^\.*$/.test(member)) throw new UsageError(`${JSON.stringify(member)} is not the name of a member`);
+    const token = await this.#resolve(name, options);
+    const path = `${encodeURIComponent(token)}/members/${encodeURIComponent(member)}`;
+    const service = withRateLimitRetry({ ...this.#service, signal: options.signal });
+    const response = await send(service, { ...request, path, redirect: "manual" });
+    const result = parseJsonObject(response.body);
+    if (response.status < 300 && matchesSchema(MEMBER_CHANGE, result)) return result;
+    if (response.status === 401 && service.key === undefined)
+      throw new RefusedError(
+        "key_required",
+        "this edit needs the owner key that came with the token, or an admin key",
+        {
+          advice: `pass it with ${getSettingName("--access-key-file", "the option key")}`,
+        },
+      );
+    if (response.status >= 500 || (response.status >= 400 && result === undefined))
+      throw toServiceError(response);
+    throw new RefusedError(
+      "not_a_service",
+      `${this.#server} cannot edit this token (status ${response.status})`,
+      {
+        advice: "check that it is a DNS token, and that the service is newer than quorate 0.5.0",
+      },
     );
   }
 

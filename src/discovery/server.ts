@@ -1,4 +1,5 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
+
 import { hash } from "node:crypto";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -7,6 +8,7 @@ import { MSG } from "#lib/log/log-messages.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { formatDelegationRecords } from "#wire/discovery/about.ts";
+import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import { Access } from "./access/access.ts";
@@ -18,7 +20,7 @@ import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { chooseHsts, listCaaRecords, listServedZones, warnAboutNameServers } from "./config/zones.ts";
 import { createDnsMetrics, DnsServer } from "./dns/server.ts";
-import type { ZoneOptions } from "./dns/zone.ts";
+import { buildZones, type ZoneOptions } from "./dns/zone.ts";
 import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import type { ConsoleOptions, HttpServices } from "./http/context.ts";
@@ -71,11 +73,13 @@ export async function startServing(
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
 
+    const zones = options.listenDns.length === 0 ? [] : buildZones(getZoneSettings(options));
     const store = await openRegistry(options, logger, hashZoneSettings(options));
     const discovery = await createDiscovery({
       ...options,
       registry: store.registry,
       allowedDomains: options.dnsAllowedDomains,
+      reservedNames: new Set(zones.flatMap(({ taken }) => [...taken])),
       logger: logger.named("discovery"),
     });
     closers.push(() => discovery.close());
@@ -160,7 +164,7 @@ function getZoneSettings(options: ServeOptions): ZoneOptions & { readonly client
 /** Returns undefined without secondaries. The hash includes the version, because another one may build other records. */
 function hashZoneSettings(options: ServeOptions): string | undefined {
   if (!options.hasDnsSecondaries) return undefined;
-  return hash("sha256", JSON.stringify([VERSION, getZoneSettings(options)]));
+  return hash("sha256", JSON.stringify([VERSION, DNS_TOKEN_TTL_SECONDS, getZoneSettings(options)]));
 }
 
 async function startDns({ options, discovery, metrics, budget, logger }: Core): Promise<DnsServer> {
@@ -203,9 +207,9 @@ function startHttpAndGrpc(
   const polls = new OpenPolls(clientLimit, (ip) => onClientLimit("polls", ip));
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
-  const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit };
+  const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit, dns };
   return HttpServer.start({
-    app: createApp({ ...services, ...forConsole, dns, tls, certificate: core.certificate }),
+    app: createApp({ ...services, ...forConsole, tls, certificate: core.certificate }),
     redirectApp: options.redirectsHttp
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,

@@ -17,7 +17,7 @@ export type RejectionCode =
   /** The client has reached `--rate-limit`, which also applies to signed messages. */
   | "too_many_requests"
   | "size_out_of_range"
-  | "bad_declaration"
+  | "bad_member"
   | "bad_domain"
   | "bad_label"
   | "bad_srv_name"
@@ -67,6 +67,10 @@ export type RejectionCode =
   | "admin_disabled"
   | "bad_extension"
   | "bad_cursor"
+  // a DNS token
+  /** The request came through one of etcd's discovery protocols. */
+  | "dns_only"
+  | "not_editable"
   // a signed token
   /** The request came through one of etcd's discovery protocols. */
   | "signed_only"

@@ -14,6 +14,7 @@ import { createTokenService } from "#client/http/token-service.ts";
 import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -71,9 +72,11 @@ test("members and an observer get the same cluster, and an extra member is rejec
   expect(await client.status(url)).toMatchObject({ state: "complete", registered: 2 });
 });
 
-test("a declared member is unconfirmed until it has registered", async () => {
+test("a founder that never started is unconfirmed until it has registered again", async () => {
   const client = new DiscoveryClient(await serve());
-  const { url } = await client.create({ size: 1, members: ["m1=http://10.0.0.1:2380"] });
+  const { url } = await client.create({ size: 1 });
+  const id = computeDiscoveryMemberId(member(1).peerUrls, url);
+  await fetch(`${url}/${id}?value=m1=http://10.0.0.1:2380`, { method: "PUT" });
   expect((await client.status(url)).members[0]?.unconfirmed).toBe(true);
   expect(await client.register(url, member(1))).toMatchObject({ wasRegistered: false });
   expect((await client.status(url)).members[0]).not.toHaveProperty("unconfirmed");
@@ -135,7 +138,7 @@ test("a signed token needs the creation key, and its join URL alone resizes and 
   const admin = new DiscoveryClient(server, { key: KEY });
   await expect(client.create({ size: 3, signed: true })).rejects.toMatchObject({ code: "key_required" });
   await expect(admin.create({ size: 1, signed: true, members: ["a=http://a:1"] })).rejects.toThrow(
-    "cannot declare",
+    "cannot list members",
   );
   const { url } = await admin.create({
     size: 2,

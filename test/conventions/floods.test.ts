@@ -31,7 +31,10 @@ function findRoutesWithoutFlood(
   return table
     .map(([method, path]) => `${method} ${path}`)
     .filter((route) => {
-      const pattern = route.replace("ALL", "\\w+").replace(/:\w+/, "[^/]+").replace("/*", "(/.*)?");
+      const pattern = route
+        .replace("ALL", "\\w+")
+        .replace(/:\w+(?:\{[^/]+\})?/g, "[^/]+")
+        .replace("/*", "(/.*)?");
       return !routes.some((flooded) => new RegExp(`^${pattern}(\\?|$)`).test(flooded));
     });
 }

@@ -1,7 +1,7 @@
 /** `/openapi.json` is valid and covers every route. test/stress/discovery/http/openapi.test.ts compares it with real responses. */
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
-import { OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
+import { FORMS, OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
 import { openHarness } from "../discovery/http/harness.ts";
 
 const operations = Object.values(OPERATIONS).flat();
@@ -13,6 +13,7 @@ test("every route is in scripts/reference/openapi/operations.ts, as an operation
       [...methods, "ALL"].map((method) => `${method} ${route}`),
     ),
     ...Object.keys(PAGES).flatMap((path) => [`GET ${path}`, `ALL ${path}`]),
+    ...FORMS.map((path) => `POST ${path}`),
   ];
   const real = routes.map(({ method, path }) => `${method} ${path}`);
   expect(real.filter((route) => !described.includes(route))).toEqual([]);
@@ -34,7 +35,7 @@ test("a route for all methods serves none that is missing from /openapi.json", a
   for (const [route, described] of Map.groupBy(operations, (it) => it.route ?? it.path))
     for (const method of ["GET", "PUT", "POST", "PATCH", "DELETE"]) {
       if (described.some(({ methods }) => methods.includes(method))) continue;
-      const { status } = await app.request(route.replace("*", token), { method });
+      const { status } = await app.request(route.replace(/\*|:token[^/]+/, token), { method });
       if (status !== 405) served.push(`${method} ${route}`);
     }
   expect(served).toEqual([]);

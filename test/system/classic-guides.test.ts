@@ -202,8 +202,8 @@ test("a cluster forms with a token that is both a flag and a variable, and requi
 
 test("a cluster forms from SRV records and listens on their host names, and so does its proxy", async (context) => {
   const site = await Site.open(context);
-  const declared = FOUNDERS.map((name) => `member=${name}=http://${ADDRESSES[name]}:2380`);
-  await (await site.startService()).newToken(`size=3&domain=${ZONE}&${declared.join("&")}`);
+  const listed = FOUNDERS.map((name) => `member=${name}=http://${ADDRESSES[name]}:2380`);
+  await (await site.startService()).newToken(`size=3&domain=${ZONE}&${listed.join("&")}`);
   await site.found(
     (name) => `-discovery-srv ${ZONE} -initial-cluster-token woods ${formatUrlFlags(`${name}.${ZONE}`)}`,
   );

@@ -163,8 +163,8 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
     const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
     const dnsFlags = ["--dns-allow-domain", "example.com"];
     const service = await Quorate.start(lab, { place, flags: dnsFlags, port: 8087, dns: "127.0.0.1:53" });
-    const declared = NODES.map(([name, address]) => `member=${name}=http://${address}:2380`).join("&");
-    await service.newToken(`size=3&${declared}&domain=example.com`);
+    const listed = NODES.map(([name, address]) => `member=${name}=http://${address}:2380`).join("&");
+    await service.newToken(`size=3&${listed}&domain=example.com`);
     const members = await Promise.all(
       NODES.map(async ([name, host], at) => {
         const advertised = `${name}.example.com`;

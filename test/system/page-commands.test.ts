@@ -62,7 +62,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
     string,
   ];
   for (const url of [first, second]) await service.curl("-X", "PUT", "-d", "value=3", `${url}/_config/size`);
-  const declare = await copy(first, ">DNS SRV<");
+  const createDnsToken = await copy(first, ">DNS SRV<");
   const check = async (url: string, client: string): Promise<void> => {
     // `quorate up` suggests this variable.
     const checked = await output(
@@ -87,17 +87,17 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   for (const program of pasted) await program.waitForExit();
 
   // These members have the same names, and must not find the data of the earlier ones.
-  const declared = /http\S+/.exec(await output(declare))?.[0] ?? "";
-  await startMembers(declared, "zsh", ">DNS SRV<", ">quorate node<");
-  await check(declared, "quorate ctl");
+  const listed = /http\S+/.exec(await output(createDnsToken))?.[0] ?? "";
+  await startMembers(listed, "zsh", ">DNS SRV<", ">quorate node<");
+  await check(listed, "quorate ctl");
 });
 
 test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
   const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
   const { service, copy, run } = await openWorkstation(context, options, "127.0.0.1");
 
-  const declared = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
-  const byDns = await copy(declared, ">DNS SRV<");
+  const listed = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
+  const byDns = await copy(listed, ">DNS SRV<");
   expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
   await run(byDns).waitForOutput(READY);
   const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");

@@ -63,8 +63,8 @@ async function openSite(lab: Lab): Promise<Site> {
   };
 }
 
-/** Creates a token that declares the three nodes, and returns its discovery URL. */
-async function declare({ service }: Site, scheme: "http" | "https", more = ""): Promise<string> {
+/** Creates a token that lists the three nodes, and returns its discovery URL. */
+async function createDnsToken({ service }: Site, scheme: "http" | "https", more = ""): Promise<string> {
   const members = NODES.map(({ name, address }) => `member=${name}=${scheme}://${address}:${PEER_PORT}`);
   return service.newToken(`size=3&${members.join("&")}${more}`);
 }
@@ -133,15 +133,15 @@ async function listNames(lab: Lab, place: Place, ...flags: readonly string[]): P
 test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
-  await declare(site, "http", `&domain=${DOMAIN}`);
+  await createDnsToken(site, "http", `&domain=${DOMAIN}`);
 
   expect((await site.dig("SRV", `_etcd-server._tcp.${DOMAIN}`)).toSorted()).toEqual([
-    `_etcd-server._tcp.${DOMAIN}. 300 IN SRV 0 0 2380 infra0.${DOMAIN}.`,
-    `_etcd-server._tcp.${DOMAIN}. 300 IN SRV 0 0 2380 infra1.${DOMAIN}.`,
-    `_etcd-server._tcp.${DOMAIN}. 300 IN SRV 0 0 2380 infra2.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra0.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra1.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra2.${DOMAIN}.`,
   ]);
   expect(await site.dig(...NODES.map(({ name }) => `${name}.${DOMAIN}`))).toEqual(
-    NODES.map(({ name, address }) => `${name}.${DOMAIN}. 300 IN A ${address}`),
+    NODES.map(({ name, address }) => `${name}.${DOMAIN}. 30 IN A ${address}`),
   );
   expect(await site.dig("SRV", `_etcd-server-ssl._tcp.${DOMAIN}`)).toEqual([""]);
 
@@ -152,7 +152,7 @@ test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows",
 test("etcd 3.5 bootstraps from a token's own domain while advertising IP addresses", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd35));
   const site = await openSite(lab);
-  const domain = await site.service.fetchDomain(await declare(site, "http"));
+  const domain = await site.service.fetchDomain(await createDnsToken(site, "http"));
   await startAll(lab, etcd, site, { flags: ["-discovery-srv", domain] });
   expect(await checkAndListNames(lab, etcd, site, domain)).toEqual(NAMES);
 });
@@ -163,7 +163,7 @@ test.for([
 ] as const)("etcd %s and a quorate node bootstrap together from SRV records", async ([, found], context) => {
   const [lab, [[etcd, first]]] = openLab(context, withNamespace(requireBoth(found, quorateNode)));
   const site = await openSite(lab);
-  await declare(site, "http", `&domain=${DOMAIN}`);
+  await createDnsToken(site, "http", `&domain=${DOMAIN}`);
   await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
   expect(await checkAndListNames(lab, first, site, DOMAIN)).toEqual(NAMES);
 });
@@ -201,7 +201,7 @@ test.for(["node", "join"])(
 test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own error", async (context) => {
   const [lab, [etcd]] = openLab(context, withNamespace(etcd34));
   const site = await openSite(lab);
-  await declare(site, "http", `&domain=${DOMAIN}`);
+  await createDnsToken(site, "http", `&domain=${DOMAIN}`);
   const [node] = NODES;
   const member = await startMember(lab, etcd, {
     name: node.name,
@@ -254,7 +254,7 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
   test.for(["names", "addresses"])("boots from https SRV, advertising %s", async (advertised, context) => {
     const [lab, [etcd]] = openLab(context, withNamespace(found));
     const site = await openSite(lab);
-    await declare(site, "https", `&domain=${DOMAIN}`);
+    await createDnsToken(site, "https", `&domain=${DOMAIN}`);
     expect(await site.dig("SRV", `_etcd-server-ssl._tcp.${DOMAIN}`)).toHaveLength(3);
     expect(await site.dig("SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual([""]);
 

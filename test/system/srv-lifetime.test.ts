@@ -63,12 +63,12 @@ async function openSite(context: TestContext, tokenTtl: string) {
   };
 }
 
-const declareMembers = (service: Quorate): Promise<string> =>
+const createDnsToken = (service: Quorate): Promise<string> =>
   service.newToken(`size=3&${VALUES.map((value) => `member=${value}`).join("&")}`);
 
 test("a cluster that booted from DNS restarts after other tokens have expired", async (context) => {
   const { service, startAll, etcdctl } = await openSite(context, "2s");
-  const domain = await service.fetchDomain(await declareMembers(service));
+  const domain = await service.fetchDomain(await createDnsToken(service));
   const younger = await service.newToken();
   await waitUntilReady(await startAll(domain));
   await etcdctl("put", "greeting", "hello");
@@ -88,14 +88,14 @@ test("doctor warns a member that boots from the records of a token that expires"
   expect(await examineMember(await service.fetchDomain(expiring))).toMatchObject({
     names_expire: containing("belongs to a token that expires"),
   });
-  expect(await examineMember(await service.fetchDomain(await declareMembers(service)))).not.toHaveProperty(
+  expect(await examineMember(await service.fetchDomain(await createDnsToken(service)))).not.toHaveProperty(
     "names_expire",
   );
 });
 
 test("doctor names a deleted token as the cause, and its advice brings the cluster back", async (context) => {
   const { lab, place, service, keyFile, startAll, etcdctl, examineMember } = await openSite(context, "1h");
-  const url = await declareMembers(service);
+  const url = await createDnsToken(service);
   const domain = await service.fetchDomain(url);
   await waitUntilReady(await startAll(domain));
   await etcdctl("put", "greeting", "hello");

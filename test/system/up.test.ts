@@ -113,7 +113,7 @@ test("a local cluster behaves as its page shows, and Ctrl-C leaves no process", 
   await expect.poll(() => listProcesses(lab)).toEqual([]);
 });
 
-test("up --dns bootstraps members through DNS, and an undeclared member becomes a proxy", async (context) => {
+test("up --dns bootstraps members through DNS, and an unlisted member becomes a proxy", async (context) => {
   const [lab] = openLab(context, requireNamespaces(findProgram("dig")));
   const place = await openNamespace(lab, { nameserver: "127.0.0.1" });
   const up = start(lab, place, ["--size=1", "--dns", "--rm"]);

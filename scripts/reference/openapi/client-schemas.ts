@@ -2,7 +2,7 @@
 import { DECLARED_OBJECTS, type DeclaredField, type FieldType } from "./declared-objects.ts";
 
 /** The objects that are a whole response. */
-const RESPONSES = ["TokenStatus", "TokenList", "TokenDetails", "StorageUse", "PurgeResult"];
+const RESPONSES = ["TokenStatus", "MemberChange", "TokenList", "TokenDetails", "StorageUse", "PurgeResult"];
 
 const PREAMBLE = `/**
  * The schemas of the service's JSON responses. Pure.

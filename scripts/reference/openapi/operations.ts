@@ -2,6 +2,7 @@
  * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route without an entry or an entry
  * without a route, and test/stress/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
  */
+
 import {
   EXTEND_PARAMETERS,
   LIST_PARAMETERS,
@@ -9,6 +10,7 @@ import {
   STORAGE_PARAMETERS,
 } from "#discovery/http/admin.ts";
 import { OWNER_KEY_HEADER } from "#discovery/http/context.ts";
+import { MEMBERS_ROUTE } from "#discovery/http/members.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";
@@ -59,6 +61,9 @@ export const PAGES: Readonly<Record<string, string>> = {
   "/about": "details for quorate doctor",
 };
 
+/** The routes to which only the forms of those pages post. */
+export const FORMS: readonly string[] = [MEMBERS_ROUTE];
+
 /** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
 export const KEYS_ROUTE = "/*";
 
@@ -86,6 +91,7 @@ export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
 export const PATH_PARAMETERS: Table = {
   token: text("the token"),
   path: text("name of a custom token, such as `discovery/my-cluster`; its slashes may be escaped"),
+  name: text("name of a DNS token's member"),
   member: { ...text("etcd's member ID"), pattern: "^[0-9a-f]{1,16}$" },
 };
 
@@ -113,7 +119,9 @@ const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
 const LIFETIME = {
   [LIFETIME_HEADER]: text("until when the token and its DNS names last, and who needs them"),
 };
-const OWNER_KEY = { [OWNER_KEY_HEADER]: text("key that deletes the token, with --require-owner-key") };
+const OWNER_KEY = {
+  [OWNER_KEY_HEADER]: text("key that deletes or edits the token, with --require-owner-key"),
+};
 const INDEX = {
   "X-Etcd-Index": integer("the token's current index; to wait for changes, pass this plus 1 as waitIndex"),
 };
@@ -213,6 +221,15 @@ export const CUSTOM_TOKEN: readonly Operation[] = TOKEN.map((operation) => ({
   summary: `${operation.summary} (custom token)`,
 }));
 
+const EDIT = {
+  path: "/{token}/members/{name}",
+  route: `${MEMBERS_ROUTE}/:name`,
+  key: "ownerKey",
+  result: json("MemberChange"),
+  errors: [...READ_ERRORS, "unauthorized", "tooManyRequests"],
+} as const;
+const PEER_URL = { url: text("the member's peer URL, such as `http://10.0.1.13:2380`; required") };
+
 const ADMIN = {
   path: "/admin/tokens/{token}",
   route: "/admin/tokens/*",
@@ -268,6 +285,25 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       ],
     },
     ...TOKEN,
+    {
+      ...EDIT,
+      id: "setDnsMember",
+      methods: ["PUT"],
+      summary: "Add or move a member of a DNS token",
+      description:
+        "The status is 201 for a new member. This only changes DNS, so the response lists the `etcdctl` steps that go with it.",
+      query: PEER_URL,
+      form: PEER_URL,
+      statuses: [200, 201],
+      errors: [...EDIT.errors, "invalidForm", "bodyTooLarge"],
+    },
+    {
+      ...EDIT,
+      id: "removeDnsMember",
+      methods: ["DELETE"],
+      summary: "Remove a member of a DNS token",
+      description: "Run `etcdctl member remove` first. The last member cannot be removed.",
+    },
     {
       ...KEYS,
       id: "sendSignedMessage",

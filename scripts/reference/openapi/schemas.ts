@@ -85,6 +85,7 @@ function describeInterface(name: string, extras: Readonly<Record<string, Schema>
 export const SCHEMAS: Readonly<Record<string, Schema>> = {
   Status: describeInterface("TokenStatus"),
   Member: describeInterface("StatusMember"),
+  MemberChange: describeInterface("MemberChange"),
   WaitingMember: describeInterface("WaitingMember"),
   Refusal: describeInterface("StatusRefusal"),
   Announcement: describeInterface("StatusAnnouncement", {

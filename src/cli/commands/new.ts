@@ -19,7 +19,7 @@ import {
 
 const FLAGS = {
   Token: {
-    size: integer("number of members; usually 3 or 5", 3, 1, 1000),
+    size: integer("number of members; usually 3 or 5, and not needed with --member", 3, 1, 1000),
     signed: boolean("create a signed token, whose cluster can replace members; needs quorate join"),
     "founding-window": duration(
       "how long machines may found a signed token's cluster",
@@ -28,12 +28,9 @@ const FLAGS = {
       8760 * 3_600_000,
     ),
     ...SETTING_FLAGS,
-    member: list(
-      "declare a member for DNS bootstrap, which makes the token permanent; repeat for each member",
-      {
-        placeholder: "NAME=URL",
-      },
-    ),
+    member: list("create a permanent DNS token, for --discovery-srv; repeat for every member", {
+      placeholder: "NAME=URL",
+    }),
     "idempotency-key-file": text(
       "file with an idempotency key, a secret that makes repeated runs print the same URL",
       "",
@@ -54,6 +51,9 @@ Usage: quorate new [--signed] [--size N] [--server URL] [FLAGS]
 
 Prints a discovery URL, which you give to each member of a new cluster with --discovery.
 
+With --member, it prints the URL of a DNS token. Keep that URL for editing the list, and give the
+members only the domain, with --discovery-srv.
+
 With --signed, it prints a join URL for \`quorate join\` instead, in the form \`quorate://SECRET@HOST\`.
 A join URL gives full access to the cluster. Save it like a root password, because the service never
 learns the secret and cannot show it to you again.
@@ -66,7 +66,7 @@ export const newToken = defineCommand({
     "# Create a token for three members at the service on this machine\nURL=$(quorate new --size 3)",
     "# Create a signed token, for a cluster that replaces its members\nexport QUORATE_JOIN_URL=$(quorate new --signed --size 3)",
     "# Use a service that asks for a key\nquorate new --server https://discovery.example.com --access-key-file team-a.key --label payments",
-    "# Declare the members for DNS bootstrap\nquorate new --size 1 --member infra1=http://10.0.1.11:2380",
+    "# Create a DNS token, for members that boot with --discovery-srv\nquorate new --member infra1=http://10.0.1.11:2380",
   ],
   async run(values, _, { given }) {
     if (given.has("founding-window") && !values.signed)
@@ -88,7 +88,7 @@ export const newToken = defineCommand({
         { advice: "choose a new file" },
       );
     const { url, warning, ownerKey } = await service.create({
-      size: values.size,
+      size: given.has("size") ? values.size : values.member.length || values.size,
       signed: values.signed,
       foundingWindowMs: values.foundingWindow,
       members: values.member,

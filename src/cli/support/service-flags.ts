@@ -12,7 +12,11 @@ import { InstalledService } from "./installed-service.ts";
 export const SERVICE_FLAGS = {
   Service: {
     server: { ...text("URL of the discovery service", "http://127.0.0.1:8087", "URL"), parse: parseServer },
-    "access-key-file": text("file with your creation key or admin key for the service", "", "FILE"),
+    "access-key-file": text(
+      "file with your creation key, owner key or admin key for the service",
+      "",
+      "FILE",
+    ),
     timeout: duration("timeout for each request", "10s", 1, 3_600_000),
   },
   TLS: DISCOVERY_TLS_FLAGS,

@@ -16,6 +16,7 @@ const STATUS_MEMBER = defineObject<tokenStatus.StatusMember>({
   id: TEXT,
   name: TEXT,
   peer_urls: v.array(TEXT),
+  published_url: v.optional(TEXT),
   client_urls: v.optional(v.array(TEXT)),
   rank: INTEGER,
   role: ANY_CHOICE,
@@ -58,7 +59,15 @@ const STATUS_SIGNED = defineObject<tokenStatus.StatusSigned>({
   reported_at: v.optional(TEXT),
 });
 
+export const MEMBER_CHANGE = defineObject<tokenStatus.MemberChange>({
+  change: ANY_CHOICE,
+  name: TEXT,
+  published_url: TEXT,
+  steps: v.array(TEXT),
+});
+
 export const TOKEN_STATUS = defineObject<tokenStatus.TokenStatus>({
+  kind: v.optional(ANY_CHOICE),
   state: ANY_CHOICE,
   label: v.optional(TEXT),
   size: INTEGER,
@@ -87,6 +96,7 @@ export const TOKEN_STATUS = defineObject<tokenStatus.TokenStatus>({
 });
 
 const TOKEN_SUMMARY = defineObject<adminApi.TokenSummary>({
+  kind: v.optional(ANY_CHOICE),
   state: ANY_CHOICE,
   label: v.optional(TEXT),
   size: INTEGER,
@@ -110,6 +120,7 @@ export const TOKEN_LIST = defineObject<adminApi.TokenList>({
 });
 
 export const TOKEN_DETAILS = defineObject<adminApi.TokenDetails>({
+  kind: v.optional(ANY_CHOICE),
   state: ANY_CHOICE,
   label: v.optional(TEXT),
   size: INTEGER,

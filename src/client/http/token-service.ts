@@ -4,11 +4,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type JsonObject, parseJsonObject } from "#lib/json-object.ts";
+import { matchesSchema } from "#lib/schema.ts";
 import type { Environment } from "#wire/client/choose-proxy.ts";
 import { HttpClient, type HttpRequest, type HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./excerpt.ts";
+import { TOKEN_STATUS } from "./response-schemas.ts";
 import { parseProxy, parseTokenUrl } from "./token-url.ts";
 
 export interface TokenService {
@@ -125,6 +128,16 @@ export async function requestStatus(service: TokenService): Promise<JsonObject> 
     );
   if (cause === undefined) throw createNoStatusError(service.url);
   throw toServiceError(response, cause, response.status === 404 ? "token_unknown" : undefined);
+}
+
+/**
+ * Reads a token that has rejected etcd's protocols. Returns undefined unless it is a DNS token.
+ * @throws UnreachableError
+ */
+export async function findDnsToken(service: TokenService): Promise<TokenStatus | undefined> {
+  const response = await send(service, { method: "GET", query: "status" });
+  const status = parseJsonObject(response.body);
+  return matchesSchema(TOKEN_STATUS, status) && status.kind === "dns" ? status : undefined;
 }
 
 export function createNoStatusError(url: URL): RefusedError {

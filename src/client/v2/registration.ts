@@ -199,7 +199,7 @@ export class V2Registration {
 
   /** Continues for a member that is listed, although this process has not seen its registration succeed. */
   #onUnconfirmed(isUnconfirmed: boolean): RegistrationStep {
-    // The member is declared or has never started. Only quorate says so, and it accepts a second PUT.
+    // The member has never started. Only quorate says so, and it accepts a second PUT.
     if (isUnconfirmed) return this.#send({ type: "register", id: this.#id, value: this.#value });
     this.#before = !this.#mayHaveRegistered;
     if (this.#before && this.#request.earlierRegistration === "rejected")

@@ -169,13 +169,13 @@ export const SERVE_FLAGS = {
       1_000_000_000,
     ),
     "max-permanent-tokens": integer(
-      "maximum tokens with declared members or a domain, which never expire, per network (/24 or /48); does not apply to clients with a key, or with --rate-limit 0",
+      "maximum tokens with a member list or a domain, which never expire, per network (/24 or /48); does not apply to clients with a key, or with --rate-limit 0",
       1000,
       0,
       1_000_000,
     ),
     "token-ttl": duration(
-      "lifetime of a token without declared members or a domain, from its creation",
+      "lifetime of a token without a member list or a domain, from its creation",
       "168h",
       1000,
       LIFETIME_MS_MAX,

@@ -6,11 +6,11 @@
  */
 
 import ipaddr from "ipaddr.js";
-import { EXPIRING_TXT } from "#wire/discovery/protocol.ts";
+import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#wire/discovery/protocol.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
 import type { PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
-import { isHostLabel } from "../rules/domain-name.ts";
+import { HOST_LABELS_MAX, isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
@@ -34,12 +34,6 @@ const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
 /** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
-
-/**
- * Clients choose the hosts, and dns2's time for a name grows with the square of its labels. One answer full of names
- * with 120 labels would block the service for 100 ms. No real host comes near this limit.
- */
-const HOST_LABELS_MAX = 32;
 
 interface Endpoint {
   readonly scheme: Scheme;
@@ -72,7 +66,7 @@ function listSrvNames(origin: string, srvName: string | undefined): (readonly [s
 
 /** Returns all records of a cluster's current members at a site. Proxies are not published. */
 export function buildClusterRecords(cluster: PublishedCluster, site: Site): readonly RRset[] {
-  const ttl = cluster.isSealed ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
+  const ttl = chooseTtl(cluster);
   const { members } = cluster;
   const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
   const scheme = [...peers.values()].flat()[0]?.scheme;
@@ -123,6 +117,11 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
     return set !== undefined && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
   });
   return [summary, ...srv, ...addresses];
+}
+
+function chooseTtl({ isDnsToken, isSealed }: PublishedCluster): number {
+  if (isDnsToken === true) return DNS_TOKEN_TTL_SECONDS;
+  return isSealed ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
 }
 
 /** SRV records by service, and then by host and port. */

@@ -2,6 +2,7 @@
  * The routes of the HTTP API. The first route that responds wins, and each path ends with a route for all other
  * methods. hono passes HEAD requests to the GET routes. Nothing here needs a socket, so tests can call `app.request()`.
  */
+
 import { Hono } from "hono";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { loadLate } from "#lib/load-late.ts";
@@ -44,6 +45,7 @@ import {
 import { toPlainErrorResponse } from "./error-response.ts";
 import { keepGetResponse } from "./head.ts";
 import { parseKeyNames, parseUrlPath } from "./key-path.ts";
+import { handleEditMember, handleMemberForm, MEMBERS_ROUTE } from "./members.ts";
 import { handleCreateToken } from "./new.ts";
 import { serveSigned, wantsSigned } from "./signed.ts";
 import { handleDeleteKey, handleKeyError, handlePutKey, handleReadKey, limitReads } from "./token.ts";
@@ -98,6 +100,15 @@ export function createApp(services: HttpServices): App {
     .post("/admin/storage/purge", requireAdminKey(services), handlePurgeTokens(services))
     .all(allowOnly("POST"));
   app.all("/admin/*", createLazyConsole(services));
+
+  app
+    .on(
+      ["PUT", "DELETE"],
+      `${MEMBERS_ROUTE}/:name`,
+      observeRequests(services, "token", handleEditMember(services)),
+    )
+    .all(allowOnly("PUT, DELETE"));
+  app.post(MEMBERS_ROUTE, observeRequests(services, "token", handleMemberForm(services, browser)));
   app.route("/", createDiscoveryRoutes(services, browser));
   return app;
 }

@@ -1,7 +1,6 @@
 /** The service's dependencies and hono's request context, which every route uses. */
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
-import type { HostPort } from "#lib/host-port.ts";
 import { type Charge, getCharge } from "#lib/limits/memory-budget.ts";
 import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { ServedZone } from "#wire/discovery/about.ts";
@@ -9,8 +8,6 @@ import type { ServerTls } from "#wire/pki/tls.ts";
 import { parseAuthorizationKey, type RequestCredentials } from "../access/access.ts";
 import type { SignInLink } from "../access/sign-in-link.ts";
 import type { FrontEnds } from "../registry/front-ends.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
-import type { RRset } from "../rules/dns-records.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 
@@ -58,10 +55,14 @@ export function getRequestCharge(c: HttpContext): Charge | undefined {
   return socket && getCharge(socket);
 }
 
+/** Whether a browser says that another website has caused the request. */
+export function isFromOtherSite(c: HttpContext): boolean {
+  const site = c.req.header("sec-fetch-site");
+  return site === "cross-site" || site === "same-site";
+}
+
 /** The dependencies and settings that all routes share. */
 export interface HttpServices extends ProtocolServices, ConsoleOptions {
-  /** Undefined if DNS is disabled. */
-  readonly dns?: PublishedNames | undefined;
   /** Undefined without an https address. */
   readonly tls?: Pick<ServerTls, "material"> | undefined;
   /** Undefined unless the service obtains its certificate through ACME. */
@@ -85,14 +86,6 @@ export interface ZoneReport {
     readonly what: string;
     readonly fix: string;
   }[];
-}
-
-/** The part of the DNS server that pages and `?domain` show. */
-interface PublishedNames {
-  readonly addresses: readonly HostPort[];
-  listRecords(cluster: TokenCluster): readonly RRset[];
-  /** Returns the domain for `--discovery-srv`, or undefined if the token has none. */
-  getDomain(cluster: TokenCluster): string | undefined;
 }
 
 // ---- keys in HTTP headers

@@ -126,7 +126,8 @@ Start each member with one of:
 etcd 3.7 ignores ETCD_DISCOVERY and needs --discovery-token.
 
 A token and its DNS names expire after ${formatExactDuration(tokenTtlMs)}. Members that boot with --discovery-srv need
-those names for life, so declare each of them with /new?member=NAME=URL. Such a token never expires.
+those names for life, so list all of them with /new?member=NAME=URL&member=… Such a DNS token never expires.
+Edit it with PUT /TOKEN/members/NAME?url=URL and DELETE /TOKEN/members/NAME.
 
 Open this page in a browser to see what the service stores.
 ${contact === undefined ? "" : `Operator: ${contact}\n`}`,

@@ -1,6 +1,6 @@
 /** Parses request paths: `/TOKEN/…` for minted and signed tokens and `/v2/keys/ANY/PATH/…` for custom tokens. Pure. */
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
-import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
+import { isDnsToken, isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 
@@ -113,7 +113,9 @@ function parseNodeName(rest: string | undefined): NodeName {
  * Returns a token's discovery URL. If a member has registered, this is the URL that it used, because new members must
  * spell it exactly the same.
  */
-export function getDiscoveryUrl({ token, kind, members }: TokenCluster, base: string): string {
+export function getDiscoveryUrl(cluster: TokenCluster, base: string): string {
+  const { token, kind } = cluster;
+  const members = isDnsToken(cluster) ? [] : cluster.members;
   const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
   return (
     used ??

@@ -11,16 +11,23 @@ import { parseAuthorizationKey, SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import { deriveIdempotency } from "../rules/idempotency.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
-import type { Caller, CreateRequest, Declaration } from "../rules/requests.ts";
+import type { Caller, CreateRequest, ListedMember } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import {
   getRequestCredentials,
   type HttpContext,
   type HttpHandler,
   type HttpServices,
+  isFromOtherSite,
   OWNER_KEY_HEADER,
 } from "./context.ts";
-import { getAllParameters, getFormParameters, getQueryString, quote } from "./parameters.ts";
+import {
+  getAllParameters,
+  getFormParameters,
+  getQueryString,
+  quote,
+  requireSingleValue,
+} from "./parameters.ts";
 import { buildWarningHeader } from "./warning-header.ts";
 
 const DEFAULT_SIZE = 3;
@@ -28,7 +35,11 @@ const PORT_MAX = 65_535;
 
 /** Every parameter that `parseCreateRequest` can read, with its JSON Schema for `/openapi.json`. */
 export const NEW_PARAMETERS = {
-  size: { type: "integer", minimum: 1, default: DEFAULT_SIZE, description: "number of voting members" },
+  size: {
+    type: "integer",
+    minimum: 1,
+    description: `number of voting members; by default ${DEFAULT_SIZE}, or the number of \`member\` parameters`,
+  },
   label: { type: "string", description: "label that helps the operator find the token" },
   domain: {
     type: "string",
@@ -44,7 +55,7 @@ export const NEW_PARAMETERS = {
   member: {
     type: "array",
     items: { type: "string" },
-    description: "a declared member, as `NAME=PEER_URL`, which makes the token permanent",
+    description: "each member of a DNS token, as `NAME=PEER_URL`; such a token is permanent",
   },
 } as const;
 
@@ -63,7 +74,7 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
     const isAnonymous = access.newKeys === undefined && authorization === undefined;
     const caller: Caller = isAnonymous ? { from } : await identifyCreator(services, c);
     const baseUrl = urls.getBaseUrl(c);
-    const request = await parseCreateRequest(c, baseUrl);
+    const request = await parseCreateRequest(c);
     checkNotFromOtherSite(c, request);
     const key = c.req.header(IDEMPOTENCY_HEADER);
     const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
@@ -95,13 +106,11 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
  * Any web page can make its visitors' browsers request `/new`. It must not create permanent tokens that way, because
  * nobody would know their URLs, and they would use up the limit of the visitors' network for good.
  */
-function checkNotFromOtherSite(c: HttpContext, { domain, declared = [] }: CreateRequest): void {
-  if (domain === undefined && declared.length === 0) return;
-  const site = c.req.header("sec-fetch-site");
-  if (site !== "cross-site" && site !== "same-site") return;
+function checkNotFromOtherSite(c: HttpContext, { domain, members = [] }: CreateRequest): void {
+  if ((domain === undefined && members.length === 0) || !isFromOtherSite(c)) return;
   throw new RefusedError(
     "bad_parameter",
-    "another website cannot create a token with declared members or a domain",
+    "another website cannot create a token with a member list or a domain",
     {
       advice: "use curl, or open the URL yourself",
     },
@@ -122,12 +131,12 @@ async function identifyCreator(services: HttpServices, c: HttpContext): Promise<
   return services.access.authenticateCreator({ from, key: typed || key }, advice);
 }
 
-async function parseCreateRequest(c: HttpContext, baseUrl: string): Promise<CreateRequest> {
+async function parseCreateRequest(c: HttpContext): Promise<CreateRequest> {
   const query = getQueryString(c.req.raw.url);
   if (c.req.method === "GET") {
-    if (query === "") return { size: DEFAULT_SIZE, baseUrl };
+    if (query === "") return { size: DEFAULT_SIZE };
     const plain = ONLY_SIZE.exec(query);
-    if (plain !== null) return { size: Number(plain[1]), baseUrl };
+    if (plain !== null) return { size: Number(plain[1]) };
   }
   const parameters = await getAllParameters(c);
   const all = (name: Parameter): string[] => parameters.getAll(name);
@@ -137,32 +146,22 @@ async function parseCreateRequest(c: HttpContext, baseUrl: string): Promise<Crea
   // The browser form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
   const domain = given === "" && negotiateResponseKind(c.req.header("accept")) === "page" ? undefined : given;
   // The browser form sends all members in one field, one per line, even if the field is empty.
-  const members = all("member").flatMap((value) => value.split(/\r?\n/));
-  const declared = members.filter((line) => line !== "").map(parseDeclaration);
+  const lines = all("member").flatMap((value) => value.split(/\r?\n/));
+  const members = lines.filter((line) => line !== "").map(parseListedMember);
   // The token may stay in a cache.
   return copyStrings({
-    size: parseSize(one("size")),
+    size: parseSize(one("size")) ?? (members.length || DEFAULT_SIZE),
     label: one("label"),
     clientPort: parseClientPort(one("client-port")),
     srvName: one("srv-name"),
-    baseUrl,
     domain,
-    declared,
+    members,
   });
 }
 
-function requireSingleValue(name: string, values: readonly string[]): string | undefined {
-  if (values.length > 1) {
-    throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times`, {
-      advice: "give it once",
-    });
-  }
-  return values[0];
-}
-
-function parseSize(given: string | undefined): number {
+function parseSize(given: string | undefined): number | undefined {
   // discovery.etcd.io treats an empty size as the default, and scripts rely on that.
-  if (given === undefined || given === "") return DEFAULT_SIZE;
+  if (given === undefined || given === "") return undefined;
   // An unsafe integer is rejected here, because the range error would quote a rounded value.
   if (!/^[+-]?\d+$/.test(given) || !Number.isSafeInteger(Number(given))) {
     throw new RefusedError("size_malformed", `size is ${quote(given)}`, {
@@ -181,11 +180,11 @@ function parseClientPort(given: string | undefined): number | undefined {
   });
 }
 
-/** Parses a declared member, such as `infra0=http://10.0.1.10:2380`. */
-function parseDeclaration(given: string): Declaration {
+/** Parses a member of a DNS token, such as `infra0=http://10.0.1.10:2380`. */
+function parseListedMember(given: string): ListedMember {
   const at = given.indexOf("=");
   if (at < 1 || at === given.length - 1) {
-    throw new RefusedError("bad_declaration", `member is ${quote(given)}`, {
+    throw new RefusedError("bad_member", `member is ${quote(given)}`, {
       advice: "expected NAME=URL, such as member=infra0=http://10.0.1.10:2380",
     });
   }

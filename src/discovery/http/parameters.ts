@@ -1,12 +1,13 @@
 /** Reads request parameters from the query string and from a URL-encoded body of limited size. */
 
+import { RefusedError } from "#lib/errors.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
 import { getNodeBindings, type HttpContext } from "./context.ts";
 import { V2Rejection } from "./v2-error.ts";
 
-/** The largest request body. A registration has a few hundred bytes, and 100 declared members a few thousand. */
+/** The largest request body. A registration has a few hundred bytes, and a DNS token with 100 members a few thousand. */
 const BODY_BYTES_MAX = 65_536;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
@@ -98,6 +99,16 @@ function createTooLargeError(c: HttpContext): V2Rejection {
   const outgoing = getNodeBindings(c)?.outgoing;
   if (outgoing !== undefined) outgoing.shouldKeepAlive = false;
   return new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
+}
+
+/** @throws RefusedError parameter_repeated. */
+export function requireSingleValue(name: string, values: readonly string[]): string | undefined {
+  if (values.length > 1) {
+    throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times`, {
+      advice: "give it once",
+    });
+  }
+  return values[0];
 }
 
 const QUOTED_LENGTH_MAX = 80;

@@ -17,7 +17,9 @@ import {
 import {
   getClusterState,
   getMemberRole,
+  getTokenKind,
   hasRegistered,
+  isDnsToken,
   isPermanent,
   isSealed,
   isUnconfirmed,
@@ -25,6 +27,7 @@ import {
   listRegisteredVoters,
   type TokenCluster,
 } from "../rules/cluster.ts";
+import { getPublishedUrl } from "../rules/dns-token.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
 import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
@@ -63,12 +66,11 @@ export function buildTokenStatus(
   { options, discovery, dns }: HttpServices,
   cluster: TokenCluster,
 ): TokenStatus {
-  // A declared member is not waiting until it has registered.
-  const waiting = isSealed(cluster)
-    ? []
-    : listRegisteredVoters(cluster).filter((member) => member.from !== "");
+  const waiting = isSealed(cluster) ? [] : listRegisteredVoters(cluster).filter(hasRegistered);
+  const domain = dns?.getDomain(cluster) ?? cluster.domain;
   const health = assessTokenHealth(cluster, discovery.systemNow());
   return {
+    kind: getTokenKind(cluster),
     state: getClusterState(cluster),
     label: cluster.label,
     summary: summarizeMembers(cluster, discovery.systemNow()),
@@ -76,7 +78,7 @@ export function buildTokenStatus(
     registered: countRegistered(cluster),
     proxies: listProxies(cluster).length,
     missing: countVacancies(cluster),
-    members: listStatusMembers(cluster, health),
+    members: isDnsToken(cluster) ? listDnsMembers(cluster, domain) : listStatusMembers(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),
     warnings: listTokenWarnings(cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({
@@ -86,7 +88,7 @@ export function buildTokenStatus(
       reason: formatRefusal(refusal),
     })),
     initial_cluster: buildInitialClusterValue(cluster),
-    domain: dns?.getDomain(cluster) ?? cluster.domain,
+    domain,
     client_port: cluster.clientPort ?? options.dnsClientPort,
     created_at: toIsoTime(cluster.createdAt),
     expires_at: toOptionalIsoTime(cluster.expiresAt),
@@ -105,7 +107,19 @@ export function buildTokenStatus(
 
 /** Counts the voting members of the last report, or else all registrations. */
 export function countRegistered(cluster: TokenCluster): number {
+  if (isDnsToken(cluster)) return 0;
   return (hasReported(cluster) ? listCurrentVoters(cluster) : cluster.members).length;
+}
+
+function listDnsMembers(cluster: TokenCluster, domain: string | undefined): StatusMember[] {
+  return listRegisteredVoters(cluster).map((member, rank) => ({
+    id: "",
+    name: member.name,
+    peer_urls: member.peerUrls,
+    published_url: getPublishedUrl(cluster, member, domain),
+    rank,
+    role: "member",
+  }));
 }
 
 function listStatusMembers(cluster: TokenCluster, health: ReportedVerdict | undefined): StatusMember[] {
@@ -174,6 +188,7 @@ export function toOptionalIsoTime(ms: number | undefined): string | undefined {
 /** Returns a phrase such as `1 of 3 members registered`. @param now Milliseconds since 1970. */
 export function summarizeMembers(cluster: TokenCluster, now: number): string {
   const members = listCurrentVoters(cluster).length;
+  if (isDnsToken(cluster)) return `${plural(members, "member")} listed in DNS`;
   // The word "complete" would contradict a vacancy or a degraded cluster.
   if (hasReported(cluster))
     return `the cluster last reported ${members} of ${plural(getWantedSize(cluster), "member")}`;

@@ -5,6 +5,7 @@ import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import { listErrors } from "#wire/signed/reported-health.ts";
 import {
   getClusterState,
+  getTokenKind,
   hasRegistered,
   isSealed,
   listProxies,
@@ -25,6 +26,7 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
     token: cluster.token,
     label: cluster.label,
     created_by: cluster.createdBy,
+    kind: getTokenKind(cluster),
     state: getClusterState(cluster),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),

@@ -11,8 +11,9 @@ import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { LIFETIME_HEADER } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { SEND_KEY } from "../access/access.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
+import { isDnsToken, type TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { checkNotDnsToken } from "../rules/dns-token.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
 import type { RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
@@ -161,11 +162,12 @@ async function getKey(
   const needsTurn = (read: TokenCluster): boolean =>
     (isStatus || read.members.length > SHORT_LIST_MEMBERS) && !isPoll;
   const { key, cluster, index } = requireLive(await lookUp(services, c, names, needsTurn));
+  const isDirectory = key.node.type === "directory";
+  if (!isDirectory || !isStatus || isPoll) checkNotDnsToken(cluster, services.dns);
   if (parseBooleanParameter(parameters, "wait") && c.req.method === "GET") {
     if (key.node.type === "none") throw new V2Rejection("keyNotFound", formatFullKey(key));
     return servePoll(services, c, key, parameters, { cluster, index });
   }
-  const isDirectory = key.node.type === "directory";
   if (isDirectory && isStatus) return respondWithStatus(services, cluster, index);
   checkNotSigned(key.token);
   // Report the index of the read, not the current one. etcd polls from the next index and must not miss an event.
@@ -284,6 +286,8 @@ export async function handleDeleteKey(services: HttpServices, c: HttpContext): P
     return respondDeleted(directoryNode(key, { ...deletion.cluster, members: [] }, false), deletion.index);
   }
   checkNotSigned(key.token);
+  if (isDnsToken(cluster))
+    throw new V2Rejection("readOnly", "this is a DNS token; remove a member with DELETE …/members/NAME");
   if (node.type === "member") {
     const removed = await services.discovery.deleteMember(key.token, node.id, caller);
     return respondDeleted(memberNode(key, removed.member), removed.index);

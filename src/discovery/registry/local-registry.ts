@@ -152,7 +152,7 @@ export class LocalRegistry implements Registry {
           after: undefined,
           tombstone: state,
         };
-    // A change without an event can still alter DNS, as when a declared member gets its v3 ID. It needs a new serial.
+    // A change without an event can still alter DNS, and then needs a new serial.
     const needsIndex =
       lastIndex < this.#commits.nextIndex && this.#store.journal?.isPublished(change) === true;
     const index = needsIndex ? this.#commits.nextIndex : lastIndex;

@@ -26,7 +26,7 @@ import {
   isSameMachine,
   type NewMember,
 } from "./conflicts.ts";
-import { buildDeclaredMembers } from "./declare-members.ts";
+import { checkNotDnsToken, createDnsToken } from "./dns-token.ts";
 import { checkDomain } from "./domain-name.ts";
 import { checkLabel, checkSrvName } from "./label.ts";
 import { computeDiscoveryMemberId, getIdForProtocol } from "./member-id.ts";
@@ -34,6 +34,7 @@ import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly, toUrlTexts } from "./peer-url.ts";
 import { rejectRequest, TokenGoneError } from "./rejection.ts";
 import type { CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
+import type { Moment, Rules } from "./rule-inputs.ts";
 import { getStoredDescriptor } from "./signed/stored-messages.ts";
 
 /**
@@ -48,24 +49,6 @@ export const EXTRAS_MAX = 1000;
 export const VALUES_LENGTH_MAX = 262_144;
 /** One year. A signed token's tombstone is dropped after this time, even if its founding window is longer. */
 const WINDOW_KEPT_MS_MAX = 8760 * 3_600_000;
-
-export interface Rules {
-  /** The largest `size` of a token, in voting members. */
-  readonly maxSize: number;
-  /** The time from creation to expiry. A tombstone is stored for the same time. */
-  readonly tokenTtlMs: number;
-  /** The time from a report to expiry. Without it, a reported token never expires. */
-  readonly reportTtlMs?: number | undefined;
-  /** Domains that clusters may own, including subdomains. Lower case, no trailing dot. */
-  readonly allowedDomains: readonly string[];
-}
-
-/** The current time and the first unused index. A rule uses one index for each event that it creates. */
-export interface Moment {
-  /** Milliseconds since 1970. */
-  readonly now: number;
-  readonly nextIndex: number;
-}
 
 export interface SignedMoment extends Moment {
   /**
@@ -88,9 +71,8 @@ export interface RuleOutcome {
 // ---- creating
 
 /**
- * Creates a cluster for a minted token. Uses one index, plus one for each declared member.
- * @throws RefusedError size_out_of_range, bad_declaration, bad_domain, domain_not_allowed, bad_srv_name, or a conflict
- *   between two declared members.
+ * Creates a cluster for a minted token. Uses one index, plus one for each member of a DNS token.
+ * @throws RefusedError size_out_of_range, bad_domain, domain_not_allowed, bad_srv_name, or like `createDnsToken`.
  */
 export function createCluster(
   rules: Rules,
@@ -100,7 +82,7 @@ export function createCluster(
 ): TokenCluster {
   checkSize(rules, request.size);
   const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
-  const { declared = [], idempotencyHash, parametersHash } = request;
+  const { members = [], idempotencyHash, parametersHash } = request;
   const srvName = request.srvName && checkSrvName(request.srvName);
   const cluster: TokenCluster = {
     token,
@@ -108,7 +90,7 @@ export function createCluster(
     size: request.size,
     createdIndex: moment.nextIndex,
     createdAt: moment.now,
-    expiresAt: domain === undefined && declared.length === 0 ? moment.now + rules.tokenTtlMs : undefined,
+    expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
     domain,
     clientPort: request.clientPort,
     label: checkLabel(request.label),
@@ -124,10 +106,7 @@ export function createCluster(
     ...(srvName && { srvName }),
     ...(idempotencyHash && { idempotencyHash, parametersHash }),
   };
-  if (declared.length === 0) return cluster;
-  const members = buildDeclaredMembers(cluster, declared, `${request.baseUrl.replace(/\/+$/, "")}/${token}`);
-  const sealedIndex = members.length === request.size ? members.at(-1)?.createdIndex : undefined;
-  return { ...cluster, members, sealedIndex };
+  return members.length === 0 ? cluster : createDnsToken(rules, cluster, members);
 }
 
 /**
@@ -144,7 +123,7 @@ export function createCustomCluster(
   ownership?: Ownership,
 ): TokenCluster {
   if (existing === undefined)
-    return { ...createCluster(rules, token, { ...ownership, size, baseUrl: "" }, moment), kind: "custom" };
+    return { ...createCluster(rules, token, { ...ownership, size }, moment), kind: "custom" };
   if (existing.size === size) return existing;
   return rejectRequest(
     "size_fixed",
@@ -174,8 +153,6 @@ export function rejectTakenDomain(domain: string): never {
 export interface RegistrationPlan {
   /** False if the request repeats an existing registration, which creates no event. */
   readonly created: boolean;
-  /** Whether the member registers for the first time. A declared member exists before that. */
-  readonly isFirstContact: boolean;
   /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
   readonly cluster: TokenCluster;
   readonly member: TokenMember;
@@ -188,13 +165,14 @@ export interface RegistrationPlan {
 
 /**
  * Registers a member. Uses one index if the member is new.
- * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
+ * @throws RefusedError dns_only, value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
  */
 export function registerMember(
   cluster: TokenCluster,
   request: RegisterRequest,
   moment: Moment,
 ): RegistrationPlan {
+  checkNotDnsToken(cluster);
   const parsed = parseMemberValue(request.value);
   const rank = cluster.members.findIndex(
     (member) => getIdForProtocol(request.protocol, cluster.token, member) === request.id,
@@ -259,7 +237,7 @@ function addMember(
     members: [...cluster.members, member],
     sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
   };
-  return { created: true, isFirstContact: true, cluster: after, member, rank, role };
+  return { created: true, cluster: after, member, rank, role };
 }
 
 /** A v2 founder confirms every registration by watching its own key. A proxy may register again in any case. */
@@ -300,7 +278,7 @@ function repeatRegistration(
       `the machines ${existing.from} and ${request.from} both advertise ${existing.peerUrls[0]}, so etcd treats them as one member`,
       { advice: "set --initial-advertise-peer-urls and --name on each" },
     );
-  const plan = { created: false, isFirstContact: !hasRegistered(existing), rank, role };
+  const plan = { created: false, rank, role };
   const answered = !needsConfirmation(request, role);
   if (existing.answered) {
     // Recognise a v3 retry by its connection, because a front end that dies after its commit cannot record that the
@@ -319,13 +297,11 @@ function repeatRegistration(
     // The founder itself may still be waiting, and would not confirm its registration a second time.
     if (elsewhere) return { ...plan, cluster, member: existing, isForeignRepeat: true };
   }
-  if (!plan.isFirstContact && existing.answered === answered) return { ...plan, cluster, member: existing };
+  if (hasRegistered(existing) && existing.answered === answered)
+    return { ...plan, cluster, member: existing };
   // A v3 response counts as delivered until `markResponseLost` says otherwise.
   const member: TokenMember = {
     ...existing,
-    ...(!hasRegistered(existing) && request.protocol === "v3"
-      ? { id: request.id, protocol: "v3", discoveryUrl: undefined }
-      : {}),
     registeredAt: hasRegistered(existing) ? existing.registeredAt : now,
     answered,
     connection: request.connection,

@@ -27,8 +27,11 @@ export type Scheme = "http" | "https";
 export type Protocol = "v2" | "v3";
 
 export interface TokenMember {
+  /**
+   * Also the first label of the member's host name. A DNS token never learns etcd's IDs, so there it is only that label:
+   * the name in lower case, or the hex digits that version 0.5 gave out.
+   */
   readonly id: MemberId;
-  /** A declared member has `v2` and a v2 ID until it registers. */
   readonly protocol: Protocol;
   /** The registered text, `NAME=URL[,NAME=URL…]`. Members build `--initial-cluster` from these values. */
   readonly value: string;
@@ -37,28 +40,27 @@ export interface TokenMember {
   readonly peerUrls: readonly string[];
   /** The index of the event that recorded this member, at least 2. */
   readonly createdIndex: number;
-  /** Milliseconds since 1970. Until a declared member registers, this is the time of its declaration. */
+  /** Milliseconds since 1970. For a member that has not registered, this is when it was listed. */
   readonly registeredAt: number;
-  /** The client's normalised address (`10.0.0.1` for `::ffff:10.0.0.1`). Empty until a declared member registers. */
+  /** The client's normalised address (`10.0.0.1` for `::ffff:10.0.0.1`). Empty if the member has not registered. */
   readonly from: string;
   /** The discovery URL that a v2 member was started with, if it could be derived from the member's ID. */
   readonly discoveryUrl: string | undefined;
   /**
    * False while the member cannot have started, which lets it register again after the cluster is complete. That holds
-   * for a declared member that has not registered, for a v2 founder until it watches its own key (`confirmFounder`),
-   * and for a v3 founder whose response was lost.
+   * for a v2 founder until it watches its own key (`confirmFounder`), and for a v3 founder whose response was lost.
    */
   readonly answered: boolean;
   /** The client connection that carried a v3 registration, if a load balancer named it (v3/kv.ts). */
   readonly connection?: string | undefined;
 }
 
-/** Returns false for a declared member that has not contacted the service yet. */
+/** False for the members of a DNS token, and for an open token's founder that version 0.5 listed in advance, until it starts. */
 export function hasRegistered({ from, answered }: Pick<TokenMember, "from" | "answered">): boolean {
   return from !== "" || answered;
 }
 
-/** Whether a founder is declared, or has registered over v2 and has not watched its own key since. */
+/** Whether a v2 founder has not watched its own key since its last registration. */
 export function isUnconfirmed({ protocol, answered }: TokenMember): boolean {
   return protocol === "v2" && !answered;
 }
@@ -96,7 +98,7 @@ export interface SignedMessages extends SignedState {
 export interface TokenCluster {
   readonly token: Token;
   readonly kind: "minted" | "signed" | "custom";
-  /** The number of voting members, at least 1. Later registrations become proxies. */
+  /** The number of voting members, at least 1. Later registrations become proxies. In a DNS token, it follows the edits. */
   readonly size: number;
   /** The index of the event that created the token. */
   readonly createdIndex: number;
@@ -136,12 +138,32 @@ export interface TokenCluster {
 export type SignedTokenCluster = TokenCluster & { readonly signed: SignedMessages };
 
 /**
- * Whether the token was created with declared members or owns a domain. Members that boot with `--discovery-srv` keep
+ * Whether the token was created with members or owns a domain. Members that boot with `--discovery-srv` keep
  * its DNS names as their peer URLs for life, so it never expires and is never evicted.
  */
 export function isPermanent({ domain, signed, expiresAt }: TokenCluster): boolean {
-  // The declared members may have been deleted since, but no other open token lacks an expiry.
   return domain !== undefined || (signed === undefined && expiresAt === undefined);
+}
+
+/**
+ * Whether the token is a list that its owner edits (dns-token.ts): it is complete although nobody has registered. The
+ * stores have no field for this, so that it also holds for the tokens of version 0.5, and so that front ends of that version
+ * publish the same names during an upgrade. A token that is its own DNS label is excluded, because anybody could edit it.
+ */
+export function isDnsToken(cluster: TokenCluster): boolean {
+  return (
+    cluster.kind === "minted" &&
+    cluster.isTokenLabel !== true &&
+    isPermanent(cluster) &&
+    isSealed(cluster) &&
+    !listRegisteredVoters(cluster).some(hasRegistered)
+  );
+}
+
+/** Returns the kind of a token as users know it. A custom token is an open one. */
+export function getTokenKind(cluster: TokenCluster): "open" | "dns" | "signed" {
+  if (cluster.signed !== undefined) return "signed";
+  return isDnsToken(cluster) ? "dns" : "open";
 }
 
 export type MemberRole = "member" | "proxy";
@@ -156,12 +178,12 @@ export function listRegisteredVoters(cluster: TokenCluster): readonly TokenMembe
   return cluster.members.slice(0, cluster.size);
 }
 
-/** Returns the machines that registered after the cluster was full. */
+/** Returns the machines that registered after the cluster was full. A DNS token only has such records from version 0.5, which mean nothing. */
 export function listProxies(cluster: TokenCluster): readonly TokenMember[] {
-  return cluster.members.slice(cluster.size);
+  return isDnsToken(cluster) ? [] : cluster.members.slice(cluster.size);
 }
 
-/** Returns the last index that the creation of a cluster has used, including its declared members. */
+/** Returns the last index that the creation of a cluster has used, including the members of a DNS token. */
 export function getLastCreationIndex(cluster: TokenCluster): number {
   return cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex;
 }

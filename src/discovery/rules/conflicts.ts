@@ -4,8 +4,15 @@
  *
  * The error messages do not name the rejected member, because logs, lists and pages show its name next to them.
  */
-import { hasRegistered, type Protocol, type TokenMember } from "./cluster.ts";
-import { isLocalOnly, isLoopbackAddress, type PeerUrl, parseKnownUrls, toCanonicalUrl } from "./peer-url.ts";
+import { type Protocol, type TokenMember } from "./cluster.ts";
+import {
+  isLocalOnly,
+  isLoopbackAddress,
+  isRealAddress,
+  type PeerUrl,
+  parseKnownUrls,
+  toCanonicalUrl,
+} from "./peer-url.ts";
 import { rejectRequest } from "./rejection.ts";
 
 const PROTOCOL_NAMES: Readonly<Record<Protocol, string>> = {
@@ -18,7 +25,7 @@ export interface NewMember {
   readonly protocol: Protocol;
   readonly name: string;
   readonly peerUrls: readonly PeerUrl[];
-  /** The client's normalised address. Empty for a declared member. */
+  /** The client's normalised address. */
   readonly from: string;
   /** The discovery URL that the member's ID was computed from, if known. */
   readonly discoveryUrl: string | undefined;
@@ -39,14 +46,14 @@ export function checkConflicts(newMember: NewMember, members: readonly TokenMemb
 
 /**
  * Rejects a member whose protocol differs from the others'. The two protocols compute different IDs, so mixing them
- * creates two clusters that reject each other. A declared member may use either protocol for its first registration.
+ * creates two clusters that reject each other.
  * @throws RefusedError protocol_mismatch.
  */
 export function checkSameProtocol(
   newMember: Pick<NewMember, "protocol">,
   members: readonly TokenMember[],
 ): void {
-  const other = members.find((member) => member.protocol !== newMember.protocol && hasRegistered(member));
+  const other = members.find((member) => member.protocol !== newMember.protocol);
   if (other === undefined) return;
   rejectRequest(
     "protocol_mismatch",
@@ -102,19 +109,12 @@ function checkLoopback(newMember: NewMember, member: TokenMember, theirs: readon
       { advice: "set --initial-advertise-peer-urls to an address that the others can reach" },
     );
   }
-  const remedy =
-    newMember.from === ""
-      ? "declare it with an address that the others can reach"
-      : `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
+  const remedy = `${member.protocol === "v3" ? "get a new token, and start that member" : `delete that member (id ${member.id}), and start it`} with --initial-advertise-peer-urls that the others can reach`;
   rejectRequest(
     "loopback_url",
     `${describeMemberByName(member)} advertises ${other?.text}, which only its own machine can reach`,
     { advice: remedy },
   );
-}
-
-function isRealAddress(url: PeerUrl): boolean {
-  return url.reach !== "name" && !isLocalOnly(url);
 }
 
 /** IDs hash the discovery URL, so two spellings create two clusters that reject each other. */

@@ -5,7 +5,7 @@
 
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { listUnhealthyMembers } from "#wire/signed/reported-health.ts";
-import { isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
+import { isDnsToken, isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
 
@@ -15,6 +15,7 @@ export interface PublishedCluster
   /** The number of voting members that the cluster wants. */
   readonly size: number;
   readonly isSealed: boolean;
+  readonly isDnsToken?: true | undefined;
   /** Whether it is an open token that expires. A signed token lasts as long as its cluster. */
   readonly expires: boolean;
   readonly hasReported: boolean;
@@ -33,6 +34,7 @@ export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
     clientPort: cluster.clientPort,
     size: getWantedSize(cluster),
     isSealed: isSealed(cluster),
+    isDnsToken: isDnsToken(cluster) || undefined,
     expires: cluster.signed === undefined && !isPermanent(cluster),
     hasReported: hasReported(cluster),
     members: listCurrentMembers(cluster),

@@ -7,6 +7,12 @@ import { rejectRequest } from "./rejection.ts";
 /** The longest name, without its trailing dot (RFC 1035 §2.3.4). */
 export const DOMAIN_LENGTH_MAX = 253;
 
+/**
+ * Clients choose the hosts, and dns2's time for a name grows with the square of its labels. One answer full of names
+ * with 120 labels would block the service for 100 ms. No real host comes near this limit.
+ */
+export const HOST_LABELS_MAX = 32;
+
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
 const CUSTOM_FOLDER = "discovery/";

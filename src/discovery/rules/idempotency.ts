@@ -40,8 +40,8 @@ export function deriveIdempotency(header: string, request: CreateRequest, keyNam
     });
   const derive = (purpose: string, digits: number, ...values: unknown[]): string =>
     hash("sha256", JSON.stringify([`quorate ${purpose} 1`, keyName, key, ...values])).slice(0, digits);
-  const { size, label = "", domain, clientPort, srvName = "", declared = [] } = request;
-  const members = declared.map(({ name, peerUrl }) => `${name}=${peerUrl}`).toSorted();
+  const { size, label = "", domain, clientPort, srvName = "", members: listed = [] } = request;
+  const members = listed.map(({ name, peerUrl }) => `${name}=${peerUrl}`).toSorted();
   return {
     hashes: {
       idempotencyHash: derive("idempotency key", 32),

@@ -104,6 +104,16 @@ export function isLocalOnly(url: PeerUrl): boolean {
   return url.reach === "loopback" || url.reach === "unspecified";
 }
 
+/** Whether the URL has an IP address that other machines can reach. */
+export function isRealAddress(url: PeerUrl): boolean {
+  return url.reach !== "name" && !isLocalOnly(url);
+}
+
+/** Whether the URL's host is an IP address instead of a name. */
+export function hasAddress({ host }: PeerUrl): boolean {
+  return /^[\d.]+$|:/.test(host);
+}
+
 /** @param address An IP address in its shortest form. */
 export function isLoopbackAddress(address: string): boolean {
   return address === "::1" || address.startsWith("127.");

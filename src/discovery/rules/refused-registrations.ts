@@ -3,6 +3,7 @@ import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   hasRegistered,
+  isDnsToken,
   listRegisteredVoters,
   type RefusedRegistration,
   type TokenCluster,
@@ -63,7 +64,7 @@ export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refus
  */
 export function listOpenRefusals(cluster: TokenCluster): Refusals {
   const { refusals, members, size } = cluster;
-  if (refusals === undefined) return [];
+  if (refusals === undefined || isDnsToken(cluster)) return [];
   const voters = listRegisteredVoters(cluster).filter(hasRegistered);
   const completedAt =
     voters.length === size ? Math.max(...voters.map(({ registeredAt }) => registeredAt)) : 0;

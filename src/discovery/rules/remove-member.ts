@@ -1,8 +1,8 @@
 /** The rule for deleting a registration. Pure. */
 import { isSealed, type MemberId, type TokenCluster, type TokenMember } from "./cluster.ts";
-import type { Moment } from "./cluster-rules.ts";
 import { describeMemberByName } from "./conflicts.ts";
 import { rejectRequest } from "./rejection.ts";
+import type { Moment } from "./rule-inputs.ts";
 
 /** The maximum number of member deletions that a token records. Further deletions fail with too_many_removals. */
 export const REMOVALS_MAX = 1000;

@@ -2,10 +2,16 @@
 import type { Envelope, SignedMessage } from "#wire/signed/messages.ts";
 import type { ClusterState, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
 
-/** A member named at creation, before any node runs: `infra0=http://10.0.1.10:2380`. */
-export interface Declaration {
+/** A member of a DNS token: `infra0=http://10.0.1.10:2380`. */
+export interface ListedMember {
   readonly name: string;
   readonly peerUrl: string;
+}
+
+/** Adds a member to a DNS token, or moves it. Without a URL, it removes the member. */
+export interface MemberEdit {
+  readonly name: string;
+  readonly peerUrl: string | undefined;
 }
 
 /** The client behind a request, as access.ts has identified it. */
@@ -32,9 +38,8 @@ export interface CreateRequest extends Ownership, Pick<TokenCluster, "idempotenc
   readonly clientPort?: number | undefined;
   /** The value of `--discovery-srv-name`. Empty means none. */
   readonly srvName?: string | undefined;
-  readonly declared?: readonly Declaration[];
-  /** The discovery URL without the token. A trailing slash is optional. Declared members' IDs depend on it. */
-  readonly baseUrl: string;
+  /** All members of a DNS token. Without any, the token is open. */
+  readonly members?: readonly ListedMember[];
 }
 
 export interface RegisterRequest {

@@ -5,7 +5,13 @@
 
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
+import {
+  isDnsToken,
+  isSealed,
+  listRegisteredVoters,
+  type TokenCluster,
+  type TokenMember,
+} from "./cluster.ts";
 import { getCustomLabel, isHostLabel } from "./domain-name.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
 import { getWantedSize, hasReported, listCurrentVoters } from "./signed/current-members.ts";
@@ -37,7 +43,7 @@ function findWarnings(cluster: TokenCluster): readonly string[] {
     ...findNameWarnings(cluster, voters),
     ...findSchemeWarnings(cluster, voters),
     ...findAddressWarnings(voters),
-    ...findDiscoveryUrlWarnings(voters),
+    ...(isDnsToken(cluster) ? [] : findDiscoveryUrlWarnings(voters)),
   ];
 }
 

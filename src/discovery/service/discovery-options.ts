@@ -2,7 +2,7 @@
 import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Token } from "../rules/cluster.ts";
-import type { Rules } from "../rules/cluster-rules.ts";
+import type { Rules } from "../rules/rule-inputs.ts";
 import type { StorageOptions } from "./storage-limit.ts";
 
 export interface DiscoveryOptions extends StorageOptions {
@@ -21,6 +21,7 @@ export interface DiscoveryOptions extends StorageOptions {
   readonly maxSize?: number;
   /** Domains that clusters may own, including subdomains. Default: none. */
   readonly allowedDomains?: readonly string[];
+  readonly reservedNames?: Rules["reservedNames"];
   /** How often to delete expired tokens. 0 disables it, and eviction too. Default: 5 minutes. */
   readonly gcIntervalMs?: number;
   /** Whether other name servers copy the zones. Expired tokens are then deleted without waiting for `gcIntervalMs`. */

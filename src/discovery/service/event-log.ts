@@ -8,8 +8,9 @@ import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { truncate } from "#lib/truncate.ts";
 import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
-import { isSealed, type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
+import { type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan, RuleOutcome } from "../rules/cluster-rules.ts";
+import type { EditedList } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
 import { getWantedSize } from "../rules/signed/current-members.ts";
@@ -23,6 +24,9 @@ export type TokenEvent =
   | "cluster accepted"
   | "members reported"
   | "token resized"
+  | "member added"
+  | "member moved"
+  | "member removed"
   | "member deleted"
   | "token deleted"
   | "tokens purged"
@@ -31,6 +35,7 @@ export type RefusalEvent =
   | "token refused"
   | "registration refused"
   | "deletion refused"
+  | "edit refused"
   | "key refused"
   | "report refused";
 
@@ -90,32 +95,33 @@ export class EventLog {
   logCreation(cluster: TokenCluster, caller: Caller | undefined): void {
     this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
     this.#count("created");
-    if (isSealed(cluster) && cluster.signed === undefined) this.#logCompletion(cluster);
-  }
-
-  #logCompletion(cluster: TokenCluster): void {
-    this.write("token complete", cluster, undefined, getProgressFields(cluster));
-    this.#count("completed");
   }
 
   #count(name: keyof Counts): void {
     this.counts[name] = (this.counts[name] ?? 0) + 1;
   }
 
-  /** Logs a new member, or the first contact of a declared member. A repeated registration is not logged. */
-  logRegistration({ cluster, member, role, created, isFirstContact }: RegistrationPlan): void {
-    if (!isFirstContact) return;
+  /** Logs a new member. A repeated registration is not logged. */
+  logRegistration({ cluster, member, role, created }: RegistrationPlan): void {
+    if (!created) return;
     const { name, id, protocol, from } = member;
     const fields = { name: redactTokens(name, cluster), id, protocol, role, ...getProgressFields(cluster) };
     this.write("member registered", cluster, { from }, fields);
-    if (!created || cluster.sealedIndex !== member.createdIndex) return;
-    this.#logCompletion(cluster);
+    if (cluster.sealedIndex !== member.createdIndex) return;
+    this.write("token complete", cluster, undefined, getProgressFields(cluster));
+    this.#count("completed");
     this.#count(toDurationClass(member.registeredAt - cluster.createdAt));
   }
 
   logMemberRemoval(cluster: TokenCluster, { name, id }: TokenMember, caller: Caller | undefined): void {
     const fields = { name: redactTokens(name, cluster), id, ...getProgressFields(cluster) };
     this.write("member deleted", cluster, caller, fields);
+  }
+
+  logEdit({ change, cluster, member }: EditedList, caller: Caller | undefined): void {
+    if (change === "unchanged") return;
+    const fields = { member: redactTokens(member.value, cluster), size: cluster.size };
+    this.write(`member ${change}`, cluster, caller, fields);
   }
 
   logExpiry(cluster: TokenCluster): void {

@@ -9,12 +9,13 @@ import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
 import { estimateBytes } from "../registry/token-cache.ts";
 import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
-import { applyExpiry, isCluster, isExpired, type Rules } from "../rules/cluster-rules.ts";
+import { applyExpiry, isCluster, isExpired } from "../rules/cluster-rules.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";
+import type { Rules } from "../rules/rule-inputs.ts";
 import { hasWords } from "../rules/search-words.ts";
 
 /** `index` belongs to this token. Indexes of different tokens cannot be compared. */

@@ -1,11 +1,14 @@
 /** The dependencies and settings that the HTTP routes and the gRPC methods share. */
 
+import type { HostPort } from "#lib/host-port.ts";
 import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls, RateLimit } from "../access/client-limits.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
+import type { RRset } from "../rules/dns-records.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
 
@@ -19,4 +22,14 @@ export interface ProtocolServices {
   readonly urls: PublicUrls;
   readonly rateLimit: RateLimit;
   readonly polls: OpenPolls;
+  /** Undefined if DNS is disabled. */
+  readonly dns?: PublishedNames | undefined;
+}
+
+/** The part of the DNS server that pages, errors and `?domain` show. */
+interface PublishedNames {
+  readonly addresses: readonly HostPort[];
+  listRecords(cluster: TokenCluster): readonly RRset[];
+  /** Returns the domain for `--discovery-srv`, or undefined if the token has none. */
+  getDomain(cluster: TokenCluster): string | undefined;
 }

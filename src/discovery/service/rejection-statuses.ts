@@ -4,7 +4,7 @@ import { Code } from "#wire/proto/rpc-error.ts";
 
 const STATUSES = {
   size_out_of_range: ["invalidField", Code.invalidArgument],
-  bad_declaration: ["invalidField", Code.invalidArgument],
+  bad_member: ["invalidField", Code.invalidArgument],
   bad_label: ["invalidField", Code.invalidArgument],
   bad_srv_name: ["invalidField", Code.invalidArgument],
   bad_domain: ["invalidField", Code.invalidArgument],
@@ -35,6 +35,8 @@ const STATUSES = {
   sealed: ["readOnly", Code.failedPrecondition],
   waited_for: ["readOnly", Code.failedPrecondition],
   too_many_removals: ["readOnly", Code.failedPrecondition],
+  dns_only: ["readOnly", Code.failedPrecondition],
+  not_editable: ["readOnly", Code.failedPrecondition],
   signed_only: ["readOnly", Code.permissionDenied],
   bad_signature: ["readOnly", Code.permissionDenied],
   wrong_clock: ["invalidField", Code.invalidArgument],

@@ -26,7 +26,6 @@ import {
   createCustomCluster,
   isCluster,
   isExpired,
-  type Moment,
   markResponseLost,
   type RegistrationPlan,
   type RuleOutcome,
@@ -36,13 +35,23 @@ import {
   toDeletionTombstone,
   toTombstoneAt,
 } from "../rules/cluster-rules.ts";
+import { getDnsLabel } from "../rules/dns-label.ts";
+import { type EditedList, editMemberList } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
 import { extendCluster } from "../rules/lifetime.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
 import { RetryLaterError, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest, SignedRequest } from "../rules/requests.ts";
+import type {
+  Caller,
+  CreateRequest,
+  MemberEdit,
+  Ownership,
+  RegisterRequest,
+  SignedRequest,
+} from "../rules/requests.ts";
+import type { Moment } from "../rules/rule-inputs.ts";
 import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
 import { hasReported } from "../rules/signed/current-members.ts";
@@ -96,11 +105,11 @@ export class Discovery extends LiveTokens {
 
   constructor(options: DiscoveryOptions, savedTime: number | undefined) {
     const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
-    const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [] } = options;
+    const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [], reservedNames } = options;
     const systemNow = options.now ?? Date.now;
     const ownLogger = logger.named("discovery/service");
     const clock = createTokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
-    super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains }, clock);
+    super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, reservedNames, getDnsLabel }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
     this.#logger = ownLogger;
     this.#polls = new LongPolls(this, ownLogger);
@@ -247,9 +256,9 @@ export class Discovery extends LiveTokens {
       const plan = registerMember(cluster, request, this.#getMoment(nextIndex));
       if (plan.cluster === cluster) return { result: plan };
       try {
-        reservation.charge(cluster, plan.cluster, plan.isFirstContact && plan.role === "member");
+        reservation.charge(cluster, plan.cluster, plan.created && plan.role === "member");
       } catch (error) {
-        if (plan.isFirstContact || !(error instanceof RetryLaterError)) throw error;
+        if (plan.created || !(error instanceof RetryLaterError)) throw error;
         // A repeated registration must succeed even if it cannot be recorded. The member then stays as it was.
         return { result: plan };
       }
@@ -269,8 +278,8 @@ export class Discovery extends LiveTokens {
   /** Logs a refusal, stores it in the token for its status page, and throws the error. */
   async #rethrowRegistration(request: RegisterRequest, error: unknown): Promise<never> {
     if (!(error instanceof RefusedError)) throw error;
-    const isGone = error instanceof TokenGoneError;
-    const cluster = isGone ? undefined : await this.findLive(request.token).catch(() => undefined);
+    const hasNoHistory = error instanceof TokenGoneError || error.code === "dns_only";
+    const cluster = hasNoHistory ? undefined : await this.findLive(request.token).catch(() => undefined);
     const refusal = toRefusedRegistration(request, error, this.clock.read().latest);
     const fields = { name: refusal.name, code: error.code, reason: formatRefusal(refusal) };
     this.#events.logRefusal("registration refused", cluster ?? request, request, fields);
@@ -327,6 +336,19 @@ export class Discovery extends LiveTokens {
     }).catch((error: unknown) => this.#events.logAndRethrow("deletion refused", token, caller, error));
     this.#events.logMemberRemoval(result.state, result.member, caller);
     return result;
+  }
+
+  /**
+   * Edits the list of a DNS token.
+   * @throws RefusedError like `editMemberList`, `rejectMissingToken` and `StorageReservation.charge`.
+   */
+  async editMember(token: Token, edit: MemberEdit, caller?: Caller): Promise<EditedList> {
+    const { result } = await this.#change(token, caller, (state, moment) => {
+      const edited = editMemberList(this.rules, requireLive(state, caller), edit, moment);
+      return { state: edited.cluster, events: 1, isEssential: true, edited };
+    }).catch((error: unknown) => this.#events.logAndRethrow("edit refused", token, caller, error));
+    this.#events.logEdit(result.edited, caller);
+    return result.edited;
   }
 
   wait(request: WaitRequest): Promise<WaitOutcome> {

@@ -17,7 +17,7 @@ import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 const MIB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 const TOKEN_BYTES_MAX = MIB;
-/** Proxies must not lock out a declared founder, so founders get more. It still fits in etcd's request limit of 1.5 MiB. */
+/** Proxies must not lock out a founder that registers again, so founders get more. It still fits in etcd's request limit of 1.5 MiB. */
 const FOUNDED_TOKEN_BYTES_MAX = 1.25 * MIB;
 /** The default limit is half of the store's capacity, up to this size. */
 const DEFAULT_BYTES_MAX = 4096 * MIB;
@@ -265,7 +265,7 @@ export class StorageLimit {
     this.countRejection(from, "max-permanent-tokens");
     rejectRequest(
       "permanent_limit",
-      `a token with declared members or a domain is permanent, and the network ${network} already holds ${count} of the ${permanentTokensMax} that it may have`,
+      `a token with a member list or a domain is permanent, and the network ${network} already holds ${count} of the ${permanentTokensMax} that it may have`,
       {
         advice:
           "delete one whose cluster is gone, or ask the operator for a key or a higher --max-permanent-tokens",

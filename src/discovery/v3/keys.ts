@@ -9,7 +9,7 @@ import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import type { KeyValue } from "#wire/proto/gen/kv.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
 import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
-import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
+import { isDnsToken, isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { getIdForProtocol } from "../rules/member-id.ts";
 import { v3NameToToken } from "../rules/v3-name.ts";
 
@@ -97,6 +97,7 @@ export function listPairs(cluster: TokenCluster, range: TokenRange, since = 0): 
 const pairsByCluster = new WeakMap<TokenCluster, readonly V3Pair[]>();
 
 function buildAllPairs(cluster: TokenCluster, { token, prefix }: TokenRange): readonly V3Pair[] {
+  if (isDnsToken(cluster)) return [];
   const size: V3Pair = {
     key: prefix + SIZE,
     value: String(cluster.size),

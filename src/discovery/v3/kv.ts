@@ -1,4 +1,5 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
@@ -6,8 +7,9 @@ import type { ServerCall } from "#wire/grpc/service.ts";
 import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
-import type { MemberId, Token } from "../rules/cluster.ts";
+import { isDnsToken, type MemberId, type Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { checkNotDnsToken } from "../rules/dns-token.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, rejectRequest } from "../rules/rejection.ts";
 import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
@@ -34,7 +36,7 @@ export class RegistryKv {
   }
 
   /**
-   * Serves a Range. A missing or signed token has no keys, but the first request for its size fails with an explanation
+   * Serves a Range. A missing, signed or DNS token has no keys, but the first request for its size fails with an explanation
    * (first-request.ts).
    */
   async range(request: RangeRequest, call: ServerCall): Promise<RangeResponse> {
@@ -44,14 +46,17 @@ export class RegistryKv {
     if (range === undefined)
       throw decodeLatin1(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE_TOKEN;
     try {
-      const { discovery } = this.#services;
+      const { discovery, dns } = this.#services;
       const found: TokenLookup = isSignedToken(range.token)
         ? { type: "unknown", index: discovery.baseIndex }
         : await discovery.findInTurn(range.token, call.lane, () => !range.isSingle);
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
-      if (found.type !== "live" && isForSize && this.#missing.isFirst(call.remoteAddress))
-        rejectMissing(range.token, found);
-      const pairs = found.type === "live" ? listPairs(found.cluster, range) : [];
+      const hasKeys = found.type === "live" && !isDnsToken(found.cluster);
+      if (!hasKeys && isForSize && this.#missing.isFirst(call.remoteAddress)) {
+        if (found.type !== "live") rejectMissing(range.token, found);
+        checkNotDnsToken(found.cluster, dns);
+      }
+      const pairs = hasKeys ? listPairs(found.cluster, range) : [];
       return buildRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {
       throw toDiscoveryRpcError(this.#services, call, error);

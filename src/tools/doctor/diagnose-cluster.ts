@@ -20,6 +20,7 @@ import { assessRunningCluster, isMute } from "./assess/health.ts";
 import { assessListing, type TokenListing } from "./assess/listing.ts";
 import { assessPeers } from "./assess/peers.ts";
 import { assessMajority, assessSignedToken, judgeToken, type SignedFacts } from "./assess/signed-token.ts";
+import { assessSrvMembers, type SrvMember } from "./assess/srv-members.ts";
 import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./assess/token.ts";
 import { omitRepeated } from "./assess/verdict.ts";
 import type { DiskFacts } from "./collect/disk.ts";
@@ -58,6 +59,8 @@ export interface FoundingPeers {
   readonly startsLate?: boolean;
   /** The cluster as its complete token describes it. */
   readonly listing?: TokenListing | undefined;
+  /** The cluster as DNS describes it. */
+  readonly records?: readonly SrvMember[];
   /** The messages of a signed token, which name the agents. */
   readonly signed?: VerifiedState;
   /** The health of the cluster according to those messages. */
@@ -73,6 +76,14 @@ export function diagnoseToken(
 ): FoundingPeers & { readonly section: ReportSection } {
   const section =
     facts.type === "signed" ? assessSignedToken(what, facts, self) : assessToken(what, facts, self, use);
+  if (facts.type === "dns") {
+    // Prefer the names, because the peers' certificates need not be valid for their addresses.
+    const peers = facts.members.map(({ name, url, listedUrl, isResolvable }) => ({
+      name,
+      url: isResolvable ? url : listedUrl,
+    }));
+    return { section, peers, isIncomplete: false, records: facts.members };
+  }
   if (facts.type === "found") {
     const values = facts.values.slice(0, Number(facts.size));
     const members = values.flatMap(parseListedMembers);
@@ -118,7 +129,7 @@ export async function diagnoseDns(
       .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
       .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
   );
-  return { section: assessDns(facts, self), peers, isIncomplete: false };
+  return { section: assessDns(facts, self), peers, isIncomplete: false, records: peers };
 }
 
 interface Context {
@@ -137,7 +148,7 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete, startsLate = false, listing }: FoundingPeers,
+  { peers: known, isIncomplete, startsLate = false, listing, records }: FoundingPeers,
   context: Context,
   { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
 ): Promise<readonly ReportSection[]> {
@@ -226,6 +237,9 @@ export async function diagnosePeers(
         : []),
       ...assessed.findings,
       ...(listing === undefined || running === undefined ? [] : assessListing(listing, running, reachable)),
+      ...(records?.length && running !== undefined
+        ? await assessSrvMembers(records, members, systemResolver)
+        : []),
     ],
   };
   return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];

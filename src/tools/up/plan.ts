@@ -54,12 +54,12 @@ export const getExtraMembers = ({ members, size }: Plan): readonly LocalMember[]
 /** Whether a real etcd looks up the SRV records. It needs its own resolver then, because it has no `--name-server`. */
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
-/** Returns the options for creating the token. For DNS bootstrap, the members must be declared in advance. */
+/** Returns the options for creating the token. For DNS bootstrap, the members must be listed in advance. */
 export function buildTokenOptions(plan: Plan): { readonly size: number; readonly members: string[] } {
-  const declared = plan.bootstrap === "dns" ? getFounders(plan) : [];
+  const listed = plan.bootstrap === "dns" ? getFounders(plan) : [];
   return {
     size: plan.size,
-    members: declared.map((member) => `${member.name}=${formatPeerUrl(plan, member)}`),
+    members: listed.map((member) => `${member.name}=${formatPeerUrl(plan, member)}`),
   };
 }
 

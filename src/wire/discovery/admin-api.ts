@@ -7,6 +7,7 @@ export const PAGE_TOKENS_MAX = 500;
 export interface TokenSummary
   extends Pick<
     TokenStatus,
+    | "kind"
     | "label"
     | "state"
     | "size"

@@ -25,6 +25,9 @@ export const LIFETIME_HEADER = "X-Quorate-Lifetime";
 /** The TXT record at a token's domain has this string if the token, and so its names, will expire. */
 export const EXPIRING_TXT = "expires=true";
 
+/** The TTL of a DNS token's records, and so the time that its owner has to wait after an edit. */
+export const DNS_TOKEN_TTL_SECONDS = 30;
+
 // Our tools recognise a discovery service by the next two texts, because the protocols have no field for that.
 
 /** Begins the gRPC error for a call that only a real etcd would serve. */

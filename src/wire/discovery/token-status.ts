@@ -10,24 +10,26 @@
 export type TimeText = string;
 
 export interface StatusMember {
-  /** etcd's member ID in hex. */
+  /** etcd's member ID in hex; empty in a DNS token, which never learns it. */
   readonly id: string;
   /** The member's name; untrusted, so escape it before you display it. */
   readonly name: string;
   /** URLs for other members. */
   readonly peer_urls: readonly string[];
+  /** In a DNS token, the peer URL that etcd reads from the SRV records. */
+  readonly published_url?: string | undefined;
   /** URLs for clients; absent until the cluster has reported the member. The list is empty until that member has started. */
   readonly client_urls?: readonly string[];
   /** Position in the list, from 0. */
   readonly rank: number;
   /** A proxy registered after the cluster was full. */
   readonly role: "member" | "learner" | "proxy";
-  /** Time of the registration; absent for a reported member. A declared member has none until it registers. */
+  /** Time of the registration; absent for a reported member, and in a DNS token. */
   readonly registered_at?: TimeText | undefined;
   /** Address that the registration came from. It is absent whenever `registered_at` is. */
   readonly from?: string | undefined;
   /**
-   * True for a founder that may still register after the token is complete. That is a declared or v2 founder that has not
+   * True for a founder that may still register after the token is complete. That is a v2 founder that has not
    * confirmed a registration.
    */
   readonly unconfirmed?: boolean | undefined;
@@ -100,8 +102,22 @@ export interface StatusSigned {
   readonly reported_at?: TimeText | undefined;
 }
 
+/** The response to an edit of a DNS token. */
+export interface MemberChange {
+  /** What has happened to the member. */
+  readonly change: "added" | "moved" | "unchanged" | "removed";
+  /** The member's name. */
+  readonly name: string;
+  /** The peer URL that etcd reads from the SRV records, or did until the removal. */
+  readonly published_url: string;
+  /** What to do in the cluster, which the edit has not changed. */
+  readonly steps: readonly string[];
+}
+
 export interface TokenStatus {
-  /** Complete once all members have registered, or the cluster has reported; `health` describes a running cluster. */
+  /** Whether members register, the owner lists them, or the cluster reports them. Version 0.5 omits it. */
+  readonly kind?: "open" | "dns" | "signed" | undefined;
+  /** Complete once all members have registered, are listed or have been reported; `health` describes a running cluster. */
   readonly state: "waiting" | "complete";
   /** The creator's label. */
   readonly label?: string | undefined;
@@ -138,7 +154,7 @@ export interface TokenStatus {
   /** Port in the client SRV records. The start commands use it too. */
   readonly client_port: number;
   /**
-   * Whether the token has declared members or a domain, and so never expires. Such a token is never evicted either. Version
+   * Whether the token has a member list or a domain, and so never expires. Such a token is never evicted either. Version
    * 0.4 omits it.
    */
   readonly permanent?: boolean | undefined;

@@ -225,9 +225,7 @@ test("the admin list filters tokens and shows their problems, and the metrics co
 
 test("paging through the admin list returns each token once, even if the cursor's token is deleted", async () => {
   const { discovery, list } = await open();
-  const created = await Promise.all(
-    Array.from({ length: 450 }, () => discovery.create({ size: 3, baseUrl: "" })),
-  );
+  const created = await Promise.all(Array.from({ length: 450 }, () => discovery.create({ size: 3 })));
   const first = await list("limit=230");
   await discovery.deleteToken(first.tokens[229]?.token as Token);
   const second = await list(`limit=230&cursor=${first.next}`);

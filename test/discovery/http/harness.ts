@@ -13,6 +13,7 @@ import type { MemoryPlan } from "#discovery/config/memory-plan.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App, HttpServices } from "#discovery/http/context.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -49,6 +50,7 @@ export interface Harness {
   readonly app: App;
   /** Identifies the registry (see test-store.ts). */
   readonly folder: string;
+  readonly registry: Registry;
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
   readonly clients: ClientAddresses;
@@ -88,6 +90,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const metrics = new ServiceMetrics(discovery);
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
   const access = new Access(options.access ?? {}, logger, new EventLog(logger));
+  const { getDomain } = options;
   const services = {
     options: toServeOptions(options),
     access,
@@ -98,13 +101,9 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     urls,
     rateLimit,
     polls,
-  };
-  const { getDomain } = options;
-  const app = createApp({
-    ...services,
-    ...options.console,
     dns: getDomain && { addresses: [], listRecords: () => [], getDomain },
-  });
+  };
+  const app = createApp({ ...services, ...options.console });
   const grpcMethods = createV3Methods(services);
   onTestFinished(async () => {
     polls.endAll();
@@ -114,6 +113,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   return {
     app,
     folder,
+    registry,
     discovery,
     polls,
     clients,
@@ -125,7 +125,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
       if (response.status !== 200) throw new Error(`/new${query} answered ${response.status}`);
       return new URL(await response.text()).pathname;
     },
-    // A member without an address would look declared.
+    // A member without an address would look as if it had not registered.
     put: async (path, value, env = fakeConnection("10.0.0.1")) =>
       app.request(path, { method: "PUT", body: form({ value }) }, env),
   };

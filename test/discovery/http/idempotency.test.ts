@@ -46,7 +46,7 @@ test.each([
   "domain=a.example.com",
   "client-port=1",
   "srv-name=a",
-  "member=a=http://a:1",
+  "member=a=http://a:1&member=b=http://b:1&member=c=http://c:1",
 ])("the same key with %s gets 422", async (query) => {
   const { create } = await open({ allowedDomains: ["example.com"] });
   await create();
@@ -124,7 +124,7 @@ test.each([
 test("a guessable key still returns the token that an earlier version created, but not its owner key", async () => {
   const { create, discovery } = await open({ access: { requireOwnerKey: true } });
   const key = "a".repeat(32);
-  const request = { size: 3, baseUrl: "http://localhost", ownerKeyHash: "0".repeat(64) };
+  const request = { size: 3, ownerKeyHash: "0".repeat(64) };
   const { cluster } = await discovery.createOnce({ ...request, ...deriveIdempotency(key, request).hashes });
   expect(await create("", key)).toEqual({
     status: 200,

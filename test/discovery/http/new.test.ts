@@ -74,12 +74,14 @@ test("an even size gets a warning header", async () => {
   expect((await app.request("/new?size=3")).headers.get("x-quorate-warning")).toBeNull();
 });
 
-test("/new declares members under a domain, and rejects a domain that is taken or not allowed", async () => {
+test("/new lists members under a domain, and rejects a domain that is taken or not allowed", async () => {
   const { app, createToken } = await openHarness({ allowedDomains: ["example.com"] });
   const members = [1, 2, 3].map((n) => `member=infra${n}%3Dhttp://10.0.1.1${n}:2380`).join("&");
   const path = await createToken(`?size=3&${members}&domain=etcd.example.com`);
-  const nodes = (await readJson(app.request(path))).node?.nodes ?? [];
-  expect(nodes.map((node) => node.value)).toEqual([1, 2, 3].map((n) => `infra${n}=http://10.0.1.1${n}:2380`));
+  expect(await (await app.request(`${path}?status`)).json()).toMatchObject({
+    domain: "etcd.example.com",
+    members: [1, 2, 3].map((n) => ({ name: `infra${n}`, peer_urls: [`http://10.0.1.1${n}:2380`] })),
+  });
   const taken = await app.request("/new?domain=etcd.example.com");
   expect([taken.status, await taken.text()]).toEqual([409, expect.stringContaining("etcd.example.com")]);
   const foreign = await app.request("/new?domain=example.net");

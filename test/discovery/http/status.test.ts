@@ -1,6 +1,8 @@
 /** A token's status as JSON (`?status`), and its DNS name (`?domain`). */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import { listMembers } from "../support/make.ts";
+import { storeOldToken } from "../support/old-tokens.ts";
 import { fakeConnection, type HarnessOptions, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
@@ -12,6 +14,7 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     (await (await app.request(path, ACCEPT)).json()) as TokenStatus;
 
   expect(await status()).toEqual({
+    kind: "open",
     state: "waiting",
     summary: "0 of 2 members registered",
     size: 2,
@@ -85,10 +88,15 @@ test("the status is served only for ?status or its Accept type, so etcd never ge
   expect(await type("/_config/size?status")).toBe("application/json");
 });
 
-test("a declared member counts as registered, but is not listed as waiting", async () => {
-  const { app, createToken } = await openHarness({ allowedDomains: ["example.com"] });
-  const path = await createToken("?size=3&member=a%3Dhttp://10.0.0.1:2380&domain=e.example.com");
-  const status = (await (await app.request(`${path}?status`)).json()) as TokenStatus;
+test("a founder that version 0.5 listed counts as registered, but not as waiting", async () => {
+  const { app, registry } = await openHarness({ allowedDomains: ["example.com"] });
+  const { token } = await storeOldToken(registry, {
+    size: 3,
+    members: listMembers(1),
+    domain: "e.example.com",
+  });
+  const status = (await (await app.request(`/${token}?status`)).json()) as TokenStatus;
+  expect(status).toMatchObject({ kind: "open", members: [{ unconfirmed: true }] });
   expect(status).toMatchObject({ registered: 1, missing: 2, waiting: [], domain: "e.example.com" });
   expect(status.members[0]).not.toHaveProperty("from");
   expect(status).not.toHaveProperty("expires_at");

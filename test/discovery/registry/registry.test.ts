@@ -19,16 +19,17 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE, selectByStore } from "#test/support/test-store.ts";
 import {
   awaitRejection,
-  BASE_URL,
   buildLongValue,
   getNodeUrl,
   HOUR_MS,
   listClusters,
+  listMembers,
   NOW,
   request,
   rules,
   TOKEN,
 } from "../support/make.ts";
+import { storeOldToken } from "../support/old-tokens.ts";
 
 const CUSTOM = "discovery/a" as Token;
 let minted = 0;
@@ -52,7 +53,7 @@ async function open(folder = createTemporaryFolder(), zoneSettings?: string) {
 function mint(registry: Registry, wanted: Partial<CreateRequest> = {}, now = NOW): Promise<TokenCluster> {
   const token = String(++minted).padStart(32, "0") as Token;
   return registry.insert((nextIndex) =>
-    createCluster(rules(), token, { size: 3, baseUrl: BASE_URL, ...wanted }, { now, nextIndex }),
+    createCluster(rules(), token, { size: 3, ...wanted }, { now, nextIndex }),
   );
 }
 
@@ -112,10 +113,7 @@ describe("reading the registry", () => {
 
   test("in current mode includes every acknowledged change, and the next event has a higher index", async () => {
     const { registry, peer } = await open();
-    const { token } = await mint(registry, {
-      declared: [{ name: "first", peerUrl: getNodeUrl(99) }],
-      size: 1,
-    });
+    const { token } = await storeOldToken(registry, { size: 2, members: listMembers(99) });
     for (const n of range(3)) {
       const before = await peer.read(token, "current");
       const { result, index } = await register(registry, token, n);

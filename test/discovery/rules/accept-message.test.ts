@@ -4,13 +4,9 @@
  */
 import { expect, test } from "vitest";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import {
-  applyExpiry,
-  type RuleOutcome,
-  type Rules,
-  type StoredTokenState,
-} from "#discovery/rules/cluster-rules.ts";
+import { applyExpiry, type RuleOutcome, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import {
   buildInitialClusterValue,

@@ -18,7 +18,6 @@ import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import { buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
-import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import {
   BASE_URL,
   catchRejection,
@@ -27,6 +26,7 @@ import {
   getNodeId,
   getNodeUrl,
   HOUR_MS,
+  listMembers,
   NOW,
   newCluster,
   newCompleteCluster,
@@ -35,6 +35,7 @@ import {
   TOKEN,
   withRegistrations,
 } from "../support/make.ts";
+import { withOldFounders } from "../support/old-tokens.ts";
 
 function register(cluster: TokenCluster, next: RegisterRequest) {
   return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
@@ -109,56 +110,40 @@ describe("creating a token", () => {
   );
 });
 
-describe("members declared at creation", () => {
-  const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: getNodeUrl(n) }));
+describe("the members of a new DNS token", () => {
+  const listed = listMembers(1, 2, 3);
 
-  test("have the ids that etcd will compute, and indexes of their own", () => {
-    const { members, createdIndex } = newCluster(3, { declared });
-    expect(members.map(({ id }) => id)).toEqual([getNodeId(1), getNodeId(2), getNodeId(3)]);
+  test("have their names as IDs, and indexes of their own", () => {
+    const { members, createdIndex } = newCluster(3, { members: listed });
+    expect(members.map(({ id }) => id)).toEqual(["m1", "m2", "m3"]);
     expect([createdIndex, ...members.map((member) => member.createdIndex)]).toEqual([2, 3, 4, 5]);
-    expect(members.map(({ answered, from }) => [answered, from])).toEqual(declared.map(() => [false, ""]));
+    expect(members.map(({ answered, from }) => [answered, from])).toEqual(listed.map(() => [false, ""]));
   });
 
-  test("are the same with and without a trailing slash on the base URL", () => {
-    expect(newCluster(3, { declared, baseUrl: `${BASE_URL}/` })).toEqual(newCluster(3, { declared }));
-  });
-
-  test("complete the token when their number equals its size", () => {
-    expect(newCluster(3, { declared }).sealedIndex).toBe(5);
-    expect(newCluster(4, { declared }).sealedIndex).toBeUndefined();
-  });
-
-  test("can each register once, even after the token is complete", () => {
-    // A watch for a declared member's key confirms nothing until that member has registered.
-    const cluster = confirmAll(newCluster(3, { declared }));
-    const first = register(cluster, request(1, { value: `infra1=${getNodeUrl(1)}` }));
-    expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
-    expect(first.member).toMatchObject({ answered: false, from: getNodeAddress(1), createdIndex: 3 });
-    const again = catchRejection(() =>
-      register(confirmAll(first.cluster), request(1, { value: `infra1=${getNodeUrl(1)}` })),
-    );
-    expect(again.code).toBe("member_exists");
+  test("complete the token", () => {
+    expect(newCluster(3, { members: listed }).sealedIndex).toBe(5);
   });
 
   test.each([
-    [2, declared, "3 members were declared for a cluster of 2"],
-    [3, [{ name: "a", peerUrl: "http://10.0.0.1" }], "has no port"],
-    [3, [{ name: "", peerUrl: getNodeUrl(1) }], "no name"],
-    [3, [{ name: "a", peerUrl: `${getNodeUrl(1)},a=${getNodeUrl(2)}` }], "more than one peer URL"],
-  ])("are rejected for size %d and %j", (size, members, reason) => {
-    const error = catchRejection(() => newCluster(size, { declared: members }));
-    expect(error.code).toBe("bad_declaration");
+    [2, listed, "bad_member", "the size is 2, but the request lists 3 members"],
+    [4, listed, "bad_member", "the size is 4, but the request lists 3 members"],
+    [1, [{ name: "a", peerUrl: "http://10.0.0.1" }], "value_malformed", "has no port"],
+    [1, [{ name: "", peerUrl: getNodeUrl(1) }], "bad_member", "cannot be part of a host name"],
+    [1, [{ name: "a", peerUrl: `${getNodeUrl(1)},a=${getNodeUrl(2)}` }], "bad_member", "is a list"],
+  ])("are rejected for size %d and %j", (size, members, code, reason) => {
+    const error = catchRejection(() => newCluster(size, { members }));
+    expect(error.code).toBe(code);
     expect(error.message).toContain(reason);
   });
 
   test("are rejected if two share a name or a URL", () => {
     const one = { name: "a", peerUrl: getNodeUrl(1) };
     const two = { name: "b", peerUrl: getNodeUrl(2) };
-    expect(catchRejection(() => newCluster(3, { declared: [one, { ...two, name: "a" }] })).code).toBe(
+    expect(catchRejection(() => newCluster(2, { members: [one, { ...two, name: "a" }] })).code).toBe(
       "name_taken",
     );
     expect(
-      catchRejection(() => newCluster(3, { declared: [one, { ...two, peerUrl: getNodeUrl(1) }] })).code,
+      catchRejection(() => newCluster(2, { members: [one, { ...two, peerUrl: getNodeUrl(1) }] })).code,
     ).toBe("url_taken");
   });
 
@@ -167,17 +152,35 @@ describe("members declared at creation", () => {
       { name: "a", peerUrl: "http://localhost:2380" },
       { name: "b", peerUrl: getNodeUrl(1) },
     ];
-    const error = catchRejection(() => newCluster(3, { declared: members }));
+    const error = catchRejection(() => newCluster(2, { members }));
     expect(error.code).toBe("loopback_url");
-    expect(error.message).toContain("; declare it with an address that the others can reach");
+    expect(error.message).toContain("; use loopback addresses for all members or for none");
   });
 
-  test("need names that are host labels if the token has a domain", () => {
+  test.each([undefined, "example.com"])("need names that are host labels if the domain is %s", (domain) => {
     const members = [{ name: "infra_0", peerUrl: getNodeUrl(1) }];
-    expect(newCluster(3, { declared: members }).members).toHaveLength(1);
-    const error = catchRejection(() => newCluster(3, { declared: members, domain: "example.com" }));
-    expect(error.code).toBe("bad_declaration");
-    expect(error.message).toContain("example.com");
+    const error = catchRejection(() => newCluster(1, { members, domain }));
+    expect(error.code).toBe("bad_member");
+    expect(error.message).toContain('"infra_0" cannot be part of a host name');
+  });
+});
+
+describe("a founder that version 0.5 listed in an open token", () => {
+  const waiting = withOldFounders(newCluster(2), listMembers(1));
+
+  test("can register once, even after the token is complete", () => {
+    // A watch for a listed founder's key confirms nothing until that founder has registered.
+    const cluster = confirmAll(withRegistrations(waiting, request(2)));
+    expect(isSealed(cluster)).toBe(true);
+    const first = register(cluster, request(1));
+    expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
+    expect(first.member).toMatchObject({ answered: false, from: getNodeAddress(1), createdIndex: 3 });
+    expect(catchRejection(() => register(confirmAll(first.cluster), request(1))).code).toBe("member_exists");
+  });
+
+  test("limits all founders to v2", () => {
+    for (const n of [1, 2])
+      expect(catchRejection(() => register(waiting, requestV3(n))).code).toBe("protocol_mismatch");
   });
 });
 
@@ -319,11 +322,8 @@ describe("registering the same id again", () => {
     expect(catchRejection(() => register(again.cluster, requestV3(3))).code).toBe("member_exists");
   });
 
-  test.each([
-    ["a new member", newCluster(1)],
-    ["a declared member", newCluster(1, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] })],
-  ])("over v3 after completion succeeds for %s only on the same connection", (_who, empty) => {
-    const cluster = withRegistrations(empty, requestV3(1, { connection: "a" }));
+  test("over v3 after completion succeeds only on the same connection", () => {
+    const cluster = withRegistrations(newCluster(1), requestV3(1, { connection: "a" }));
     expect(register(cluster, requestV3(1, { connection: "a" })).cluster).toBe(cluster);
     for (const connection of ["b", undefined])
       expect(catchRejection(() => register(cluster, requestV3(1, { connection }))).code).toBe(
@@ -564,19 +564,8 @@ describe("mixing v2 and v3 discovery", () => {
     expect(register(cluster, request(2))).toMatchObject({ created: true, role: "proxy" });
   });
 
-  test("lets the first declared member that registers choose the protocol, and keep its rank", () => {
-    const declared = [1, 2].map((n) => ({ name: `m${n}`, peerUrl: getNodeUrl(n) }));
-    const cluster = newCluster(2, { declared });
-    const { cluster: after, member, created, rank } = register(cluster, v3(1));
-    expect({ created, rank }).toEqual({ created: false, rank: 0 });
-    expect(member).toMatchObject({ id: v3(1).id, protocol: "v3", discoveryUrl: undefined, createdIndex: 3 });
-    expect(catchRejection(() => register(after, request(2))).code).toBe("protocol_mismatch");
-    expect(register(after, v3(2)).member.protocol).toBe("v3");
-    expect(listTokenWarnings(after).filter((text) => text.includes("discovery URL"))).toEqual([]);
-  });
-
-  test("does not let a v3 member take the ID under which a declared member is stored", () => {
-    const cluster = newCluster(2, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
+  test("does not let a v3 member take the ID under which version 0.5 listed a founder", () => {
+    const cluster = withOldFounders(newCluster(2), listMembers(1));
     expect(catchRejection(() => register(cluster, v3(2, { id: getNodeId(1) }))).code).toBe("member_exists");
   });
 

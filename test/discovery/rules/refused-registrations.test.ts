@@ -13,13 +13,14 @@ import { fakeConnection, readRejection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 import {
   awaitRejection,
-  getNodeUrl,
+  listMembers,
   NOW,
   newCluster,
   newCompleteCluster,
   request,
   withRegistrations,
 } from "../support/make.ts";
+import { withOldFounders } from "../support/old-tokens.ts";
 import { V3TestClient } from "../v3/client.ts";
 
 test("the status lists rejected registrations of both protocols", async () => {
@@ -51,7 +52,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
     return discovery;
   };
   const first = await open();
-  const { token } = await first.create({ size: 3, baseUrl: "http://d" });
+  const { token } = await first.create({ size: 3 });
   let writes = 0;
   first.onChange(() => writes++);
   const registerInvalid = (n: number) =>
@@ -96,8 +97,8 @@ test("a member's latest refusal stays open until it registers, or the cluster co
   expect(listOpenRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
 });
 
-test("a declared member that has not registered does not complete the cluster, so refusals stay open", () => {
-  const declared = newCluster(1, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
+test("refusals stay open until a founder that version 0.5 listed has registered", () => {
+  const cluster = withRegistrations(withOldFounders(newCluster(2), listMembers(1)), request(3));
   const refusals = [refusedAt(-1, "m2")];
-  expect(listOpenRefusals({ ...declared, refusals })).toEqual(refusals);
+  expect(listOpenRefusals({ ...cluster, refusals })).toEqual(refusals);
 });

@@ -14,10 +14,10 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
-import { BASE_URL, request } from "../support/make.ts";
+import { request } from "../support/make.ts";
 
 const START = Date.UTC(2026, 0, 2, 3, 30);
-const THREE = { size: 3, baseUrl: BASE_URL };
+const THREE = { size: 3 };
 
 async function open(folder = createTemporaryFolder(), clock = { now: START }) {
   const registry = await openTestRegistry(folder);

@@ -8,7 +8,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 import { awaitRejection, HOUR_MS, NOW } from "../support/make.ts";
 
-const PLAIN = { size: 3, baseUrl: "http://quorate.test" };
+const PLAIN = { size: 3 };
 const REQUEST = { ...PLAIN, ...deriveIdempotency("k".repeat(32), PLAIN).hashes };
 
 function setUp() {

@@ -63,9 +63,9 @@ test.for<[Partial<Report>, object[]]>([
   expect(lines).toMatchObject(logged);
 });
 
-test("a token whose members are all declared counts as completed, and one that a report restores does not", () => {
+test("neither a DNS token nor a token that a report restores counts as completed", () => {
   const { events } = open();
-  events.logCreation(newCluster(1, { declared: [{ name: "a", peerUrl: getNodeUrl(1) }] }), undefined);
+  events.logCreation(newCluster(1, { members: [{ name: "a", peerUrl: getNodeUrl(1) }] }), undefined);
   events.logCreation(withReport({}), undefined);
-  expect(events.counts).toEqual({ created: 2, completed: 1 });
+  expect(events.counts).toEqual({ created: 2 });
 });

@@ -7,7 +7,7 @@ import { Deployment, type FrontEnd } from "#test/sim/registry/deployment.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
-import { BASE_URL, HOUR_MS } from "../support/make.ts";
+import { HOUR_MS } from "../support/make.ts";
 import { report } from "../support/signed-messages.ts";
 
 /** Starts two front ends, and fills their registry with tokens that nobody has used for two hours. */
@@ -31,7 +31,7 @@ async function fill(kind: "open" | "signed" = "open") {
   for (let network = 0; network < 16; network++) {
     const from = `198.51.${network}.1`;
     const create = (): Promise<unknown> => {
-      if (kind === "open") return a.discovery.create({ size: 15, baseUrl: BASE_URL, caller: { from } });
+      if (kind === "open") return a.discovery.create({ size: 15, caller: { from } });
       const key = new TokenKey();
       keys.push(key);
       return sendReport(a, key, 1, from);

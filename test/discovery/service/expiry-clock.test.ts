@@ -4,7 +4,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import { BASE_URL, HOUR_MS, NOW } from "../support/make.ts";
+import { HOUR_MS, NOW } from "../support/make.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const DAY_MS = 24 * HOUR_MS;
@@ -27,7 +27,7 @@ async function start(jump = 0, folder = createTemporaryFolder()) {
     clock,
     logged,
     discovery,
-    create: async () => (await discovery.create({ size: 3, baseUrl: BASE_URL })).token,
+    create: async () => (await discovery.create({ size: 3 })).token,
     survivesCollection: async (token: Token) => {
       collect.mockClear();
       await vi.waitUntil(() => collect.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });

@@ -10,7 +10,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { openTestRegistry, selectByStore } from "#test/support/test-store.ts";
 import { HeldStore } from "../support/held-store.ts";
-import { BASE_URL, HOUR_MS, listClusters, NOW, newCluster } from "../support/make.ts";
+import { HOUR_MS, listClusters, NOW, newCluster } from "../support/make.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 /** Starts a service that collects expired tokens as often as timers allow. */
@@ -51,7 +51,7 @@ test("a mass expiry logs the first thousand tokens, and then a summary", async (
     logger: createLogger("info", (line) => lines.push(line)),
   });
   onTestFinished(() => discovery.close());
-  await Promise.all(Array.from({ length: 1020 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })));
+  await Promise.all(Array.from({ length: 1020 }, () => discovery.create({ size: 3 })));
   clock.now = NOW + HOUR_MS;
   await discovery.collectExpired();
   expect(lines.filter((line) => line.includes('"token expired"'))).toHaveLength(1000);
@@ -60,9 +60,7 @@ test("a mass expiry logs the first thousand tokens, and then a summary", async (
 
 test("expired tokens are collected in batches, and listeners are notified", async () => {
   const { discovery, store, clock } = await setUp();
-  const made = await Promise.all(
-    Array.from({ length: 180 }, () => discovery.create({ size: 3, baseUrl: BASE_URL })),
-  );
+  const made = await Promise.all(Array.from({ length: 180 }, () => discovery.create({ size: 3 })));
   const collected = waitForDeletions(discovery, 180);
   const index = discovery.index;
   const creations = store.batches.length;
@@ -88,10 +86,10 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
 
 test("the collector keeps a token that has not expired yet", async () => {
   const { discovery, clock } = await setUp();
-  const old = await discovery.create({ size: 3, baseUrl: BASE_URL });
+  const old = await discovery.create({ size: 3 });
   const collected = waitForDeletions(discovery, 1);
   clock.now = NOW + 1;
-  const young = await discovery.create({ size: 3, baseUrl: BASE_URL });
+  const young = await discovery.create({ size: 3 });
   clock.now = NOW + HOUR_MS;
   expect((await collected).map(({ before }) => before?.token)).toEqual([old.token]);
   expect(await listClusters(discovery)).toEqual([young]);
@@ -114,7 +112,7 @@ test("the collector keeps a token that was extended after the collector had read
     gcIntervalMs: 1,
   });
   onTestFinished(() => discovery.close());
-  const stale = await discovery.create({ size: 3, baseUrl: BASE_URL });
+  const stale = await discovery.create({ size: 3 });
   await discovery.extend(stale.token, HOUR_MS);
   time += HOUR_MS;
 
@@ -211,7 +209,7 @@ test("the registry tells whether a token has expired, until that token is collec
   const settings = { now, monotonicNow: now, tokenTtlMs: HOUR_MS, gcIntervalMs: 0 };
   const discovery = await createDiscovery({ registry, ...settings });
   onTestFinished(() => discovery.close());
-  await discovery.create({ size: 3, baseUrl: BASE_URL });
+  await discovery.create({ size: 3 });
   time += HOUR_MS;
   expect([await registry.hasExpired(time - 1), await registry.hasExpired(time)]).toEqual([false, true]);
   await discovery.collectExpired();

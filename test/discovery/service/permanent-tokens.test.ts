@@ -1,4 +1,4 @@
-/** Tokens with declared members or a domain last until they are deleted, so their number is limited instead. */
+/** Tokens with a member list or a domain last until they are deleted, so their number is limited instead. */
 import { expect, onTestFinished, test } from "vitest";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
@@ -7,20 +7,13 @@ import { createDiscovery } from "#discovery/service/service.ts";
 import { must } from "#lib/assert.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import {
-  awaitRejection,
-  BASE_URL,
-  buildLongValue,
-  getNodeUrl,
-  HOUR_MS,
-  NOW,
-  request,
-} from "../support/make.ts";
+import { awaitRejection, buildLongValue, HOUR_MS, listMembers, NOW, request } from "../support/make.ts";
+import { storeOldToken } from "../support/old-tokens.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
 const DAY_MS = 24 * HOUR_MS;
-const DECLARED = { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] };
+const LISTED = { members: listMembers(1, 2, 3) };
 
 const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
 
@@ -36,31 +29,34 @@ async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemp
     usage: registry.usage,
     clock,
     folder,
-    create: (from: string, more: Partial<CreateRequest> = DECLARED) =>
-      discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from }, ...more }),
+    create: (from: string, more: Partial<CreateRequest> = LISTED) =>
+      discovery.create({ size: 3, caller: { from }, ...more }),
+    /** Stores an open token in which version 0.5 listed the first of three founders. */
+    storeOld: (from: string) =>
+      storeOldToken(registry, { size: 3, caller: { from }, members: listMembers(1) }),
     isLive: async ({ token }: TokenCluster) => (await discovery.find(token)).type === "live",
   };
 }
 
 const getFirstMember = ({ members }: TokenCluster) => must(members[0], () => "the token has no member");
 
-test("a token with declared members outlives the others, even after those members were deleted", async () => {
-  const { discovery, clock, create, isLive } = await open();
+test("a token with listed members outlives the others, even after those members were deleted", async () => {
+  const { discovery, clock, create, storeOld, isLive } = await open();
   const ordinary = await create("192.0.2.1", {});
-  const declared = await create("192.0.2.1");
-  const emptied = await create("192.0.2.1");
+  const listed = await create("192.0.2.1");
+  const emptied = await storeOld("192.0.2.1");
   await discovery.deleteMember(emptied.token, getFirstMember(emptied).id);
   clock.now += 400 * DAY_MS;
   await discovery.collectExpired();
-  expect(await Promise.all([ordinary, declared, emptied].map(isLive))).toEqual([false, true, true]);
+  expect(await Promise.all([ordinary, listed, emptied].map(isLive))).toEqual([false, true, true]);
 });
 
 test("eviction and a purge keep the permanent tokens of the heaviest network", async () => {
-  const { discovery, clock, create, isLive } = await open({ storageBytesMax: 2 * MIB });
+  const { discovery, clock, create, storeOld, isLive } = await open({ storageBytesMax: 2 * MIB });
   const heavy = "198.51.0.1";
-  const waiting = await create(heavy);
-  const booted = await create(heavy, { ...DECLARED, size: 1 });
-  await discovery.register(request(1, { token: booted.token, id: getFirstMember(booted).id }));
+  const listed = await create(heavy);
+  const booted = await storeOld(heavy);
+  for (const n of [1, 2, 3]) await discovery.register(request(n, { token: booted.token }));
   const others: TokenCluster[] = [];
   for (let network = 0; network < 16; network++) {
     const attempts = Array.from({ length: 8 }, () =>
@@ -73,7 +69,7 @@ test("eviction and a purge keep the permanent tokens of the heaviest network", a
   expect(await Promise.all(others.filter((it) => it.createdFrom === heavy).map(isLive))).toContain(false);
   const everything = { networks: ["198.51.0.0/24"], includesProtected: false };
   await discovery.evictor.purge(everything, undefined, { from: "127.0.0.1", keyName: "ops" });
-  expect(await Promise.all([waiting, booted].map(isLive))).toEqual([true, true]);
+  expect(await Promise.all([listed, booted].map(isLive))).toEqual([true, true]);
   expect(await discovery.evictor.purge({ ...everything, includesProtected: true }, undefined)).toMatchObject({
     networks: [{ tokens: 2, permanent: 2 }],
   });
@@ -91,7 +87,7 @@ test("a network gets no more permanent tokens than its limit, also if it asks fo
   // Other kinds of tokens and other networks are not affected, and both ways out of the advice work.
   await create("192.0.2.9", {});
   await create("192.0.3.1");
-  await create("", { ...DECLARED, caller: { from: "192.0.2.9", keyName: "team" } });
+  await create("", { ...LISTED, caller: { from: "192.0.2.9", keyName: "team" } });
   await discovery.deleteToken(first.token);
   await create("192.0.2.9");
   expect(await getOutcome(create("192.0.2.9"))).toBe("permanent_limit");
@@ -110,8 +106,8 @@ test("the limit still holds after a restart, and does not apply on a trusted net
 });
 
 test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {
-  const { discovery, usage, create } = await open({ storageBytesMax: MIB });
-  const first = await create("192.0.2.1");
+  const { discovery, usage, create, storeOld } = await open({ storageBytesMax: MIB });
+  const first = await storeOld("192.0.2.1");
   let network = 0;
   while ((await getOutcome(create(`198.51.${network++}.1`))) === "ok");
   expect((await awaitRejection(create("203.0.113.1"))).message).toContain(
@@ -136,12 +132,16 @@ test("the limit applies to new tokens while the old ones are still being counted
   expect(await getOutcome(create("192.0.2.1"))).toBe("permanent_limit");
 });
 
-test("a declared member's registration has the time at which it registered, also after a restart", async () => {
+test("a founder that version 0.5 listed has the time at which it registered, also after a restart", async () => {
   const before = await open();
-  const created = await before.create("192.0.2.1");
+  const created = await before.storeOld("192.0.2.1");
   before.clock.now += 2 * DAY_MS;
   const registration = request(1, { token: created.token, id: getFirstMember(created).id });
-  await before.discovery.register(registration);
+  expect(await before.discovery.register(registration)).toMatchObject({
+    created: false,
+    rank: 0,
+    member: { from: registration.from, answered: false },
+  });
   before.clock.now += HOUR_MS;
   await before.discovery.register(registration);
   await before.discovery.close();

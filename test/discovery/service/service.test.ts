@@ -6,7 +6,7 @@ import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
 import { tokenToKey } from "#discovery/registry/token-key.ts";
-import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
@@ -22,12 +22,11 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 import { HeldStore } from "../support/held-store.ts";
 import {
   awaitRejection,
-  BASE_URL,
-  getNodeAddress,
   getNodeId,
   getNodeUrl,
   HOUR_MS,
   listClusters,
+  listMembers,
   NOW,
   request,
 } from "../support/make.ts";
@@ -79,7 +78,7 @@ async function setUp(
 }
 
 function create(discovery: Discovery, size = 3): Promise<TokenCluster> {
-  return discovery.create({ size, baseUrl: BASE_URL });
+  return discovery.create({ size });
 }
 
 function joinAs(discovery: Discovery, token: Token, n: number) {
@@ -359,7 +358,7 @@ describe("a disk failure", () => {
   test("during a token's creation leaves its domain free", async () => {
     const { discovery, store } = await setUp();
     store.failure = diskFull;
-    const wanted = { size: 3, baseUrl: BASE_URL, domain: "example.com" };
+    const wanted = { size: 3, domain: "example.com" };
     await Promise.allSettled([discovery.create(wanted)]);
     store.failure = undefined;
     expect((await discovery.create(wanted)).domain).toBe("example.com");
@@ -650,7 +649,7 @@ describe("DNS data:", () => {
     for (const name of [label, label.slice("dns".length)])
       expect((await discovery.find(name as Token)).type).toBe("unknown");
     for (const name of [label, `discovery/${label}`]) await discovery.createCustom(name as Token, 1);
-    const claim = discovery.create({ size: 1, baseUrl: BASE_URL, domain: `a.${label}.example.com` });
+    const claim = discovery.create({ size: 1, domain: `a.${label}.example.com` });
     expect((await awaitRejection(claim)).code).toBe("bad_domain");
     expect(await discovery.findByLabel(label)).toEqual(cluster);
     await discovery.deleteToken(cluster.token);
@@ -661,7 +660,7 @@ describe("DNS data:", () => {
     const { discovery } = await setUp();
     const minted = await create(discovery);
     const custom = await discovery.createCustom("discovery/my-cluster" as Token, 3);
-    const owner = await discovery.create({ size: 3, baseUrl: BASE_URL, domain: "a.example.com" });
+    const owner = await discovery.create({ size: 3, domain: "a.example.com" });
     expect(await discovery.findByLabel(getTokenLabel(minted.token).toUpperCase())).toEqual(minted);
     expect(await discovery.findByLabel("My-Cluster")).toEqual(custom.cluster);
     expect(await discovery.findByLabel("other")).toBeUndefined();
@@ -674,7 +673,7 @@ describe("DNS data:", () => {
 
   test("a domain has one owner, even with concurrent claims, and is free after the owner is deleted", async () => {
     const { discovery } = await setUp();
-    const wanted = { size: 3, baseUrl: BASE_URL, domain: "example.com" };
+    const wanted = { size: 3, domain: "example.com" };
     const outcomes = await Promise.allSettled([discovery.create(wanted), discovery.create(wanted)]);
     expect(outcomes.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
     expect((await awaitRejection(discovery.create(wanted))).code).toBe("domain_taken");
@@ -683,22 +682,12 @@ describe("DNS data:", () => {
     expect((await discovery.create(wanted)).domain).toBe("example.com");
   });
 
-  test("declared members exist from the token's creation, and each uses an index", async () => {
+  test("a DNS token's members exist from its creation, and each uses an index", async () => {
     const { discovery } = await setUp();
-    const declared = [1, 2, 3].map((n) => ({ name: `infra${n}`, peerUrl: getNodeUrl(n) }));
-    const cluster = await discovery.create({ size: 3, baseUrl: BASE_URL, declared });
+    const cluster = await discovery.create({ size: 3, members: listMembers(1, 2, 3) });
     expect(cluster.sealedIndex).toBe(5);
     expectSharedIndex(discovery, 5);
     expect((await create(discovery)).createdIndex).toBe(selectByStore({ sqlite: 6, etcd: 2 }));
-    const { id } = cluster.members[0] ?? { id: "" as MemberId };
-    const came = await discovery.register(
-      request(1, { token: cluster.token, id, value: `infra1=${getNodeUrl(1)}`, discoveryUrls: [] }),
-    );
-    expect(came).toMatchObject({
-      created: false,
-      rank: 0,
-      member: { from: getNodeAddress(1), answered: false },
-    });
   });
 });
 

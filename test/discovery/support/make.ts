@@ -1,9 +1,10 @@
 /** Fixtures for the discovery service's tests: rules, requests, and clusters that are built with the real rules. */
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { createCluster, type Rules, registerMember } from "#discovery/rules/cluster-rules.ts";
+import { createCluster, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
-import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
+import type { CreateRequest, ListedMember, RegisterRequest } from "#discovery/rules/requests.ts";
+import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 
@@ -17,7 +18,7 @@ export function rules(changes: Partial<Rules> = {}): Rules {
 }
 
 export function newCluster(size: number, changes: Partial<CreateRequest> = {}): TokenCluster {
-  return createCluster(rules(), TOKEN, { size, baseUrl: BASE_URL, ...changes }, { now: NOW, nextIndex: 2 });
+  return createCluster(rules(), TOKEN, { size, ...changes }, { now: NOW, nextIndex: 2 });
 }
 
 /** The registration of node `n` as etcd makes it: `m1=http://10.0.0.1:2380` from `10.0.0.1`. */
@@ -31,6 +32,11 @@ export function request(n: number, changes: Partial<RegisterRequest> = {}): Regi
     discoveryUrls: [`${BASE_URL}/${TOKEN}`],
     ...changes,
   };
+}
+
+/** Lists these nodes as the creator of a DNS token does. */
+export function listMembers(...nodes: readonly number[]): ListedMember[] {
+  return nodes.map((n) => ({ name: `m${n}`, peerUrl: getNodeUrl(n) }));
 }
 
 export function getNodeId(n: number): MemberId {

@@ -6,7 +6,7 @@ import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
-import { BASE_URL, getNodeId, HOUR_MS, listClusters, NOW, request } from "./make.ts";
+import { getNodeId, HOUR_MS, listClusters, NOW, request } from "./make.ts";
 import { newNumberedCluster } from "./numbered.ts";
 
 const TTL_MS = HOUR_MS;
@@ -152,7 +152,7 @@ export class RegistryHistory {
     const endsAt = domain === undefined ? this.#now + TTL_MS : Infinity;
     return this.#change(
       () => this.#tokens.set(token, { token, domain, idempotencyHash, members: [], endsAt, end: "expired" }),
-      () => discovery.create({ size: SIZE, baseUrl: BASE_URL, domain, idempotencyHash }),
+      () => discovery.create({ size: SIZE, domain, idempotencyHash }),
     );
   }
 

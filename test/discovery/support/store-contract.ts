@@ -9,6 +9,7 @@ import {
   createCustomCluster,
   toTombstoneAt,
 } from "#discovery/rules/cluster-rules.ts";
+import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
@@ -16,10 +17,10 @@ import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { verifyMessage } from "#wire/signed/verify-message.ts";
 import {
-  BASE_URL,
   getNodeId,
   getNodeUrl,
   HOUR_MS,
+  listMembers,
   NOW,
   newCluster,
   request,
@@ -66,7 +67,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
     });
     const token = (n: number): Token => n.toString(16).padStart(32, "0") as Token;
     const make = (n: number, createdIndex: number, now = NOW): TokenCluster =>
-      createCluster(rules(), token(n), { size: 3, baseUrl: BASE_URL }, { now, nextIndex: createdIndex });
+      createCluster(rules(), token(n), { size: 3 }, { now, nextIndex: createdIndex });
     const listAll = async (): Promise<TokenCluster[]> => {
       const all: TokenCluster[] = [];
       for (let after: number | undefined = 0; after !== undefined; ) {
@@ -97,22 +98,43 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect(store.lastIndex).toBe(8);
     });
 
-    test("keeps a member's protocol, including that of a declared member that registers with v3", async () => {
-      const declared = newCluster(2, { declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] });
-      await store.commit([save(declared)], 3);
+    test("keeps a member's protocol and connection", async () => {
+      const empty = newCluster(2);
+      await store.commit([save(empty)], 2);
       const v3 = (n: number): RegisterRequest =>
         request(n, {
           protocol: "v3",
-          id: computeDiscoveryMemberId([getNodeUrl(n)], declared.token),
+          id: computeDiscoveryMemberId([getNodeUrl(n)], empty.token),
           discoveryUrls: [],
           connection: `c${n}`,
         });
-      const complete = withRegistrations(declared, v3(1), v3(2));
+      const complete = withRegistrations(empty, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
-      await store.commit([{ token: complete.token, before: declared, after: complete }], 4);
-      expect(store.load(declared.token)).toEqual(complete);
+      await store.commit([{ token: complete.token, before: empty, after: complete }], 4);
+      expect(store.load(empty.token)).toEqual(complete);
       await restart();
-      expect(store.load(declared.token)).toEqual(complete);
+      expect(store.load(empty.token)).toEqual(complete);
+    });
+
+    test("keeps each edit of a DNS token after a restart", async () => {
+      let before = newCluster(2, { members: listMembers(1, 2) });
+      await store.commit([save(before)], 4);
+      const edits = [
+        { name: "m3", peerUrl: getNodeUrl(3) },
+        { name: "m1", peerUrl: getNodeUrl(4) },
+        { name: "m2", peerUrl: undefined },
+        { name: "m2", peerUrl: getNodeUrl(1) },
+        { name: "m1", peerUrl: undefined },
+      ];
+      for (const [at, edit] of edits.entries()) {
+        const nextIndex = 5 + at;
+        const { cluster } = editMemberList(rules(), before, edit, { now: NOW, nextIndex });
+        await store.commit([save(cluster, before)], nextIndex);
+        expect(await store.stats()).toMatchObject({ clusters: 1, members: cluster.size });
+        await restart();
+        expect(store.load(cluster.token)).toEqual(cluster);
+        before = cluster;
+      }
     });
 
     test("keeps registrations, confirmations, retries, deletions, completion and proxies", async () => {

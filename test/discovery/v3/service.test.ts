@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
-import type { MemberId, Token } from "#discovery/rules/cluster.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -30,7 +30,8 @@ import {
   type WatchResponse,
 } from "#wire/proto/gen/rpc.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
-import { getNodeUrl, request } from "../support/make.ts";
+import { BASE_URL, getNodeId, getNodeUrl, listMembers, request } from "../support/make.ts";
+import { storeOldToken } from "../support/old-tokens.ts";
 import { utf8, V3TestClient, type WatchStream } from "./client.ts";
 
 interface V3Harness extends ServerHarness {
@@ -290,25 +291,13 @@ describe("with v2 and v3 on one token,", () => {
     ]);
   });
 
-  test("a declared member may use either, and then the others must use the same protocol", async () => {
-    const v3 = await openV3Harness();
-    const query = [1, 2].map((n) => `member=m${n}=${getPeerUrl(n)}`).join("&");
-    const token = (await v3.createToken(`?size=2&${query}`)).slice(1) as Token;
-    const id = (n: number): MemberId => computeDiscoveryMemberId([getPeerUrl(n)], token);
-    const put = (n: number): Promise<unknown> =>
-      v3.client.put(`/_etcd/registry/${token}/members/${id(n)}`, `m${n}=${getPeerUrl(n)}`);
-    await put(1);
-    const found = await v3.discovery.find(token);
-    expect(found).toMatchObject({
-      cluster: { members: [{ id: id(1), protocol: "v3" }, { protocol: "v2" }] },
-    });
-    const v2 = `http://quorate.test/${token}`;
-    const rejected = await v3.put(
-      `${v2}/${computeDiscoveryMemberId([getPeerUrl(2)], v2)}`,
-      `m2=${getPeerUrl(2)}`,
-    );
-    expect(await rejected.text()).toContain("used --discovery-token (v3)");
-    await put(2);
+  test("a founder that version 0.5 listed can only use v2", async () => {
+    const { client, registry, put } = await openV3Harness();
+    const { token } = await storeOldToken(registry, { size: 2, members: listMembers(1) });
+    const key = `/_etcd/registry/${token}/members/${computeDiscoveryMemberId([getNodeUrl(1)], token)}`;
+    const value = `m1=${getNodeUrl(1)}`;
+    expect(await client.catchStatus(client.put(key, value))).toContain("used a discovery URL (v2)");
+    expect((await put(`${BASE_URL}/${token}/${getNodeId(1)}`, value)).ok).toBe(true);
   });
 
   test("a v3 member cannot be deleted through v2", async () => {
@@ -545,9 +534,10 @@ describe("an id that a v2 member holds", () => {
     );
   });
 
-  test("cannot be taken by a declared member that registers with v3", async () => {
+  test("cannot be taken by a v2 founder that registers again with v3", async () => {
     const { client, createToken, put } = await openV3Harness();
-    const path = await createToken(`?size=1&member=a=${getPeerUrl(1)}`);
+    const path = await createToken("?size=1");
+    await put(`${path}/abc`, `a=${getPeerUrl(1)}`);
     const id = computeDiscoveryMemberId([getPeerUrl(1)], path.slice(1));
     await put(`${path}/${id}`, `b=${getPeerUrl(2)}`);
     expect(

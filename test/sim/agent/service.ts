@@ -2,7 +2,8 @@
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
-import type { Rules, StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth } from "#discovery/rules/signed/current-members.ts";
 import { getStoredReport, readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";

@@ -12,7 +12,6 @@ import type { RegistryWorld } from "./world.ts";
 
 export const DOMAIN = "a.example.com";
 const CUSTOM = "discovery/reused" as Token;
-const BASE_URL = "http://discovery.example";
 /** Polls never time out, so a lost wake-up stops the run. */
 const POLL_MS = 3_600_000;
 
@@ -27,9 +26,7 @@ export class Clients {
   async formCluster(): Promise<void> {
     const world = this.#world;
     const size = world.random.between(1, 5);
-    const cluster = await world.request("new", ({ discovery }) =>
-      discovery.create({ size, baseUrl: BASE_URL }),
-    );
+    const cluster = await world.request("new", ({ discovery }) => discovery.create({ size }));
     if (typeof cluster === "string") return this.formCluster();
     const { token } = cluster;
     const spreadMs = world.random.pick([1, 300, 4000]);
@@ -49,7 +46,7 @@ export class Clients {
     const world = this.#world;
     while (world.isFaulty) {
       const owner = await world.request("claim", ({ discovery }) =>
-        discovery.create({ size: 1, baseUrl: BASE_URL, domain: DOMAIN }),
+        discovery.create({ size: 1, domain: DOMAIN }),
       );
       if (owner === "domain_taken") world.states.add("domains refused");
       await world.time.sleep(world.random.below(1500));

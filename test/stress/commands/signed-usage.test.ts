@@ -19,7 +19,7 @@ const WORDS: Readonly<Record<string, string>> = {
 
 test.for([
   ["new --founding-window 1h", 2, "needs --signed"],
-  ["new --signed --member a=http://a:2380", 2, "cannot declare members"],
+  ["new --signed --member a=http://a:2380", 2, "cannot list members"],
   ["new --signed --owner-key-file owner.key", 2, "has no owner key"],
   ["adopt --join-url JOIN_URL", 2, "--endpoints is missing"],
   ["adopt --join-url= --endpoints a:2379", 2, "it is empty"],

@@ -69,7 +69,7 @@ test("token purge cleans up after the large networks that token networks shows, 
   const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
   const service = await serveHttp((request, response) => void listener(request, response));
   onTestFinished(service.close);
-  const create = (from: string, size: number) => discovery.create({ size, baseUrl: "", caller: { from } });
+  const create = (from: string, size: number) => discovery.create({ size, caller: { from } });
   await Promise.all([create("192.0.2.1", 1), create("198.51.100.1", 15), create("2001:db8::1", 15)]);
   clock.now += 3_600_000;
   const run = async (...args: string[]) =>
@@ -82,5 +82,32 @@ test("token purge cleans up after the large networks that token networks shows, 
   );
   expect(await run("networks")).toMatch(
     /^NETWORK.*\n192\.0\.2\.0\/24 .* 1\n(.* 0 B\S* +2\n){2}\n.* are free\n$/i,
+  );
+});
+
+test("token set-member sends a key only to --server, and remove-member cannot delete the token", async () => {
+  const { app } = await openHarness({ access: { requireOwnerKey: true }, getDomain: () => "d.test" });
+  const listener = getRequestListener(app.fetch);
+  const service = await serveHttp((request, response) => void listener(request, response));
+  onTestFinished(service.close);
+  const keyFile = join(createTemporaryFolder(), "owner.key");
+  const server = `--server=${service.url}`;
+  const created = await quorate([
+    "new",
+    server,
+    "--member=a=http://10.0.0.1:2380",
+    `--owner-key-file=${keyFile}`,
+  ]);
+  const url = created.stdout.trim();
+  const add = ["token", "set-member", url, "b=http://10.0.0.2:2380"];
+  const key = `--access-key-file=${keyFile}`;
+  expect((await quorate(add)).stderr).toMatch(/needs the owner key.*--access-key-file/);
+  expect((await quorate([...add, key])).stderr).toContain(`add --server ${service.url}`);
+  expect((await quorate(["token", "remove-member", url, "..", key, server])).code).toBe(2);
+  expect((await quorate([...add, key, server])).stdout).toContain(
+    "`etcdctl member add b --learner --peer-urls http://b.d.test:2380`",
+  );
+  expect((await quorate(["token", "remove-member", url, "a", key, server])).stdout).toContain(
+    "`etcdctl member remove ID`",
   );
 });

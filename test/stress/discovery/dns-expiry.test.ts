@@ -16,7 +16,7 @@ function query(lab: Lab, server: string, ...question: readonly string[]): Promis
   return lab.ok("dig", [`@${host}`, "-p", port, ...question]);
 }
 
-/** Creates a token with one member. The member is not declared, so that the token expires. */
+/** Creates a token with one member. The member registers instead of being listed, so that the token expires. */
 async function createToken(service: Quorate): Promise<{ url: string; domain: string }> {
   const url = await service.newToken("size=1");
   const value = "value=infra0=http://10.0.1.10:2380";

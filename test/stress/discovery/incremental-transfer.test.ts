@@ -11,7 +11,9 @@ import { SERIAL_CYCLE } from "#discovery/registry/journal.ts";
 import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import type { CreateRequest } from "#discovery/rules/requests.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -22,12 +24,13 @@ import {
   ZONES,
 } from "#test/discovery/dns/support/strict-secondary.ts";
 import {
-  BASE_URL,
   buildLongValue,
   getNodeId,
   getNodeUrl,
   HOUR_MS,
+  listMembers,
   request,
+  rules,
 } from "#test/discovery/support/make.ts";
 import {
   descriptor,
@@ -80,7 +83,7 @@ async function start(folder = createTemporaryFolder(), settings: Settings = {}) 
     await secondary.checkAgainst(primary);
     return type;
   };
-  return { folder, discovery, primary, catchUp, serve };
+  return { folder, registry, discovery, primary, catchUp, serve };
 }
 
 function openCopyTarget(folder: string): Promise<CopyTarget> {
@@ -92,7 +95,7 @@ function openCopyTarget(folder: string): Promise<CopyTarget> {
 
 /** Creates a token for three members, and registers the first of them. */
 async function createToken(discovery: Discovery): Promise<Token> {
-  const { token } = await discovery.create({ size: 3, baseUrl: BASE_URL });
+  const { token } = await discovery.create({ size: 3 });
   await discovery.register(request(1, { token }));
   return token;
 }
@@ -115,9 +118,12 @@ function send(discovery: Discovery, key: TokenKey, message: Unsigned) {
 /** Makes random requests of every kind. There are few names, so that tokens and domains meet and come back. */
 class RandomClients {
   readonly clock = { now: Date.now() };
+  /** The kinds of edit that have succeeded. */
+  readonly edits = new Set<string>();
   readonly #random: Random;
   readonly #tokens = ["discovery/a", "discovery/b", "no/label"] as Token[];
   readonly #keys = [new TokenKey(), new TokenKey()];
+  #dnsToken: Token | undefined;
   #sequence = 0;
 
   constructor(random: Random) {
@@ -131,13 +137,16 @@ class RandomClients {
     const n = random.pick([1, 2, 3]);
     const domain = random.pick(["a.example.com", "b.example.com", "m1.a.example.com", "example.org"]);
     const now = ++this.clock.now;
-    const create = async (more: object): Promise<unknown> =>
-      this.#tokens.push((await discovery.create({ size: n, baseUrl: BASE_URL, ...more })).token);
+    const create = async (more: Partial<CreateRequest>): Promise<unknown> =>
+      this.#tokens.push((await discovery.create({ size: n, ...more })).token);
     const v3Id = computeDiscoveryMemberId([getNodeUrl(n)], token);
     const requests: (() => Promise<unknown>)[] = [
       () => create({ srvName: random.pick(["", "blue"]), clientPort: n === 1 ? 4001 : undefined }),
       () => create({ domain }),
-      () => create({ declared: [{ name: "m1", peerUrl: getNodeUrl(1) }] }),
+      () => create({ size: 1, members: listMembers(1) }),
+      () => this.#editDnsToken(discovery, domain, `10.0.0.${n}`),
+      () => this.#editDnsToken(discovery, domain, n === 1 ? "host.test" : `[fd00::${n}]`),
+      () => this.#editDnsToken(discovery, domain, undefined),
       () => discovery.createCustom(random.pick(this.#tokens.slice(0, 3)), n),
       () => discovery.register(request(n, { token })),
       () => discovery.register(request(n, { token, value: `M${n}=https://under_score${n}:2380` })),
@@ -160,6 +169,24 @@ class RandomClients {
       if (!(error instanceof RefusedError)) throw error;
     }
   }
+
+  /**
+   * Edits the current DNS token, and first creates one if it is gone.
+   * @param host The member's new host. Undefined removes the member.
+   */
+  async #editDnsToken(discovery: Discovery, domain: string, host: string | undefined): Promise<void> {
+    const random = this.#random;
+    const edit = {
+      name: random.pick(["m1", "m2", "M3"]),
+      peerUrl: host && `http://${host}:${random.pick([2380, 7001])}`,
+    };
+    const wanted = { size: 2, members: listMembers(1, 2), ...(random.chance(500) && { domain }) };
+    if (this.#dnsToken === undefined || (await discovery.find(this.#dnsToken)).type !== "live") {
+      this.#dnsToken = (await discovery.create(wanted)).token;
+      this.#tokens.push(this.#dnsToken);
+    }
+    this.edits.add((await discovery.editMember(this.#dnsToken, edit)).change);
+  }
 }
 
 test.for([0, 1])("after random changes, the old zone plus an IXFR equals an AXFR (%i)", async (run) => {
@@ -181,6 +208,7 @@ test.for([0, 1])("after random changes, the old zone plus an IXFR equals an AXFR
     }
     types.add(await random.pick(frontEnds).serve(random.pick(secondaries)));
   }
+  expect([...clients.edits]).toEqual(expect.arrayContaining(["added", "moved", "removed"]));
   expect(types).toContain("ixfr");
   expect(types).not.toContain("axfr");
 });
@@ -195,16 +223,18 @@ test("one registration costs a few hundred bytes, however many tokens there are"
   expect(secondary.bytes).toBeLessThan(1000);
 });
 
-test("a declared member that gets its v3 ID raises the serial, although that is no event", async () => {
-  const { discovery, serve } = await start();
-  const declared = [{ name: "m1", peerUrl: getNodeUrl(1) }];
-  const { token } = await discovery.create({ size: 1, baseUrl: BASE_URL, declared });
+test("a change of the records raises the serial, even if it is no event", async () => {
+  const { registry, discovery, serve } = await start();
+  const created = await discovery.create({ size: 1, members: listMembers(1) });
   const secondary = new StrictSecondary();
   await serve(secondary);
-  const id = computeDiscoveryMemberId([getNodeUrl(1)], token);
-  await discovery.register(request(1, { token, protocol: "v3", id, discoveryUrls: [] }));
+  const edit = { name: "m1", peerUrl: "http://10.0.0.1:7001" };
+  await registry.update(created.token, (_state, nextIndex) => {
+    const { cluster } = editMemberList(rules(), created, edit, { now: Date.now(), nextIndex });
+    return { result: undefined, states: [cluster], events: 0 };
+  });
   expect(await serve(secondary)).toBe("ixfr");
-  expect(secondary.records.join()).toContain(id);
+  expect(secondary.records.join()).toMatch(/\b7001\b/);
 });
 
 test("a proxy changes no record", async () => {
@@ -226,7 +256,7 @@ test.for(["axfr", "ixfr"])("the changes during an %s are left to the next transf
   // The domain hides the custom token, until both are replaced during the transfer.
   const custom = "discovery/a" as Token;
   await discovery.createCustom(custom, 1);
-  const owner = await discovery.create({ size: 2, baseUrl: BASE_URL, domain: "a.example.com" });
+  const owner = await discovery.create({ size: 2, domain: "a.example.com" });
   const reference = new StrictSecondary();
   await serve(reference);
   const change = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => {
@@ -423,7 +453,7 @@ describe.skipIf(STORE !== "sqlite")("with SQLite,", () => {
       // Each token adds about 13 KB to the journal.
       for (let round = 0; round < 20; round++) {
         const changes = Array.from({ length: 100 }, async () => {
-          const { token: own } = await discovery.create({ size: 3, baseUrl: BASE_URL });
+          const { token: own } = await discovery.create({ size: 3 });
           for (const n of [1, 2])
             await discovery.register(request(n, { token: own, value: buildLongValue(n) }));
           await discovery.deleteToken(own);

@@ -11,6 +11,7 @@ import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "#test/discovery
 import { fakeConnection, openHarness, type V2ResponseBody } from "#test/discovery/http/harness.ts";
 import { openServer, openWire } from "#test/discovery/http/socket.ts";
 import { selectByStore } from "#test/support/test-store.ts";
+import type { TokenStatus } from "#wire/discovery/token-status.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = selectByStore({ sqlite: 2000, etcd: 200 });
@@ -30,7 +31,17 @@ function segments(token: string): fc.Arbitrary<string> {
   return fc.oneof(
     {
       weight: 5,
-      arbitrary: fc.constantFrom(token, "v2", "keys", "discovery", "_config", "size", "new", "health"),
+      arbitrary: fc.constantFrom(
+        token,
+        "v2",
+        "keys",
+        "discovery",
+        "_config",
+        "size",
+        "new",
+        "health",
+        "members",
+      ),
     },
     { weight: 3, arbitrary: fc.string({ unit: fc.constantFrom(...HEX), minLength: 1, maxLength: 20 }) },
     {
@@ -99,6 +110,7 @@ const parameters = fc.array(
     fc.tuple(fc.constantFrom("size", "waitIndex", "prevIndex", "ttl"), numbers),
     fc.tuple(fc.constantFrom("recursive", "sorted", "quorum", "prevExist", "dir", "refresh"), booleans),
     fc.tuple(fc.constantFrom("value", "member", "prevValue"), values),
+    fc.tuple(fc.constant("url"), urls),
     fc.tuple(fc.constantFrom("status", "domain", "x", "dns"), fc.string({ maxLength: 20 })),
     fc.tuple(fc.string({ maxLength: 5 }), fc.string({ maxLength: 5 })),
   ),
@@ -177,6 +189,47 @@ test("random requests never get a 5xx, or an error that etcd cannot parse", asyn
     { numRuns: 10 * RUNS, timeout: INPUT_MS_MAX },
   );
   expect([discovery.waiting, polls.size]).toEqual([0, 0]);
+});
+
+test("random edits of a DNS token never get a 5xx, and a rejected edit changes nothing", async () => {
+  const { app, createToken } = await openHarness({ maxSize: 5, getDomain: () => "a.discovery.internal" });
+  const path = await createToken("?member=m1=http://10.0.0.1:2380");
+  const readStatus = async (): Promise<TokenStatus> =>
+    (await (await app.request(`${path}?status`)).json()) as TokenStatus;
+  const request = fc.record({
+    method: fc.oneof(fc.constantFrom("PUT", "DELETE", "POST"), fc.constantFrom(...METHODS)),
+    name: fc.oneof(fc.constantFrom("m1", "M1", "m2", "m3"), segments(path.slice(1))),
+    url: fc.oneof(
+      fc.nat(9).map((n) => `http://10.0.0.${n}:2380`),
+      urls,
+    ),
+    more: fc.oneof(fc.constantFrom("", "remove"), text),
+    type: fc.oneof({ weight: 4, arbitrary: fc.constant("application/x-www-form-urlencoded") }, contentTypes),
+  });
+  let before = await readStatus();
+  const sizes = new Set<number>();
+  await fc.assert(
+    fc.asyncProperty(request, async ({ method, name, url, more, type }) => {
+      const target = new URL(`http://q.test${path}/members${method === "POST" ? "" : `/${name}`}`);
+      // A name such as `..` leads to the token itself, which DELETE would delete.
+      fc.pre(target.pathname.startsWith(`${path}/members`));
+      const body =
+        method === "GET" || method === "HEAD"
+          ? null
+          : `${new URLSearchParams({ name, url }).toString()}&${more}`;
+      const headers = type === undefined ? {} : { "Content-Type": type };
+      const response = await app.request(target, { method, body, headers }, fakeConnection("10.0.0.1"));
+      expect(await findProblem(response, method, false)).toBeUndefined();
+      const after = await readStatus();
+      expect(after).toMatchObject(response.ok ? { kind: "dns" } : before);
+      expect(new Set(after.members.map((member) => member.published_url)).size).toBe(after.size);
+      sizes.add(after.size);
+      before = after;
+    }),
+    { numRuns: Math.max(RUNS, 1000), timeout: INPUT_MS_MAX },
+  );
+  // Check that some of the inputs were valid edits.
+  expect(sizes.size).toBeGreaterThan(1);
 });
 
 /** Bytes that are almost valid HTTP. */

@@ -14,8 +14,9 @@ import { PublicUrls } from "#discovery/access/public-url.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
+import type { Registry } from "#discovery/registry/registry.ts";
 import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
+import { isDnsToken, isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
@@ -25,7 +26,8 @@ import { RegistryKv } from "#discovery/v3/kv.ts";
 import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger, type Logger } from "#lib/log/logger.ts";
-import { BASE_URL, HOUR_MS, NOW } from "#test/discovery/support/make.ts";
+import { BASE_URL, HOUR_MS, listMembers, NOW } from "#test/discovery/support/make.ts";
+import { storeOldToken } from "#test/discovery/support/old-tokens.ts";
 import { Random } from "#test/sim/random.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
@@ -57,6 +59,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
   const logger = createLogger("warn", (line) => problems.push(line));
   let time = NOW;
   let minted = 0;
+  const mintToken = (): Token => String(minted++).padStart(32, "0") as Token;
   let file: SqliteStore | undefined;
   const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
@@ -66,16 +69,20 @@ export async function fuzzTokens(seed: number): Promise<number> {
     logger,
     now: () => time,
     monotonicNow: () => time,
-    mintToken: () => String(minted++).padStart(32, "0") as Token,
+    mintToken,
     tokenTtlMs: HOUR_MS,
     gcIntervalMs: 0,
   });
   try {
     const service = createService(discovery, logger);
     for (let n = 0; n < TOKENS; n++) {
-      const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random);
+      const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random, registry, mintToken);
+      const created = await discovery.find(v3NameToToken(name));
+      const isEditable = created.type === "live" && isDnsToken(created.cluster);
       for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
-        await Promise.all(Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name)));
+        await Promise.all(
+          Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name, isEditable)),
+        );
         assert.deepEqual(problems, []);
         if (random.chance(30)) time += HOUR_MS;
         await registry.settled();
@@ -117,13 +124,20 @@ function createService(discovery: Discovery, logger: Logger): Service {
   return { discovery, app: createApp(services), kv: new RegistryKv(services) };
 }
 
-async function createToken({ discovery }: Service, random: Random): Promise<string> {
+/** Creates an open token or a DNS token, or stores a token in which version 0.5 listed founders. */
+async function createToken(
+  { discovery }: Service,
+  random: Random,
+  registry: Registry,
+  mintToken: () => Token,
+): Promise<string> {
   const size = random.between(1, 3);
-  const declared = PEER_URLS.slice(0, random.between(0, size)).map((peerUrl, n) => ({
-    name: `m${n}`,
-    peerUrl,
-  }));
-  return (await discovery.create({ size, declared, baseUrl: BASE_URL })).token;
+  if (random.chance(400)) return (await discovery.create({ size })).token;
+  if (random.chance(300))
+    return (await discovery.create({ size, members: listMembers(1, 2, 3).slice(0, size) })).token;
+  const members = PEER_URLS.slice(0, random.between(1, 2)).map((peerUrl, n) => ({ name: `m${n}`, peerUrl }));
+  const wanted = { size: members.length + random.below(3), members };
+  return (await storeOldToken(registry, wanted, mintToken())).token;
 }
 
 function drawMemberValue(random: Random, peerUrl: string): string {
@@ -133,7 +147,12 @@ function drawMemberValue(random: Random, peerUrl: string): string {
 }
 
 /** Runs one random operation on the token with this v3 name. */
-async function operate({ app, kv }: Service, random: Random, name: string): Promise<void> {
+async function operate(
+  { app, kv }: Service,
+  random: Random,
+  name: string,
+  isEditable: boolean,
+): Promise<void> {
   const key = `/_etcd/registry/${name}`;
   const url = name === CUSTOM_NAME ? `${BASE_URL}/v2/keys${key}` : `${BASE_URL}/${name}`;
   const peerUrl = random.pick(PEER_URLS);
@@ -154,7 +173,7 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   } as ServerCall;
   const incoming = { socket: { remoteAddress: `192.0.2.${random.below(2)}` }, headers: {} };
   const http = async (path: string, init?: RequestInit): Promise<void> => {
-    // A member without an address would look declared.
+    // A member without an address would look as if it had not registered.
     const response = await app.request(url + path, init, { incoming });
     assert.ok(response.status < 500, await response.text());
   };
@@ -163,6 +182,11 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
   const putV3 = (path: string, text: string) =>
     kv.put(newPutRequest({ key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }), call);
   const registrations = [() => putV2(`/${id}`, value), () => putV3(`/members/${id}`, value)];
+  const edits = [
+    () =>
+      http(`/members/m${random.below(4)}`, { method: "PUT", body: new URLSearchParams({ url: peerUrl }) }),
+    () => http(`/members/m${random.below(4)}`, { method: "DELETE" }),
+  ];
   const others = [
     () => putV2("/_config/size", size),
     () => putV3("/_config/size", size),
@@ -188,8 +212,9 @@ async function operate({ app, kv }: Service, random: Random, name: string): Prom
         call,
       ),
   ];
+  const changes = random.chance(isEditable ? 800 : 50) ? edits : registrations;
   try {
-    await random.pick<() => Promise<unknown>>(random.chance(650) ? registrations : others)();
+    await random.pick<() => Promise<unknown>>(random.chance(650) ? changes : others)();
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
   }

@@ -20,7 +20,7 @@ flushCompileCache();
 
 serveCalls<DirectService>({
   ping: () => undefined,
-  create: async (size) => (await discovery.create({ size, baseUrl: "http://quorate.example" })).token,
+  create: async (size) => (await discovery.create({ size })).token,
   async register(token, id, value) {
     try {
       const { member } = await discovery.register({

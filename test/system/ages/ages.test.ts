@@ -97,11 +97,11 @@ describe.each(AGES)("after %s", (_age, days) => {
     expect(await site.etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
   });
 
-  test.concurrent("a cluster that booted from the DNS names of declared members restarts", async (context) => {
+  test.concurrent("a cluster that booted from the DNS names of listed members restarts", async (context) => {
     const site = await Site.open(context, days);
     await site.startService();
-    const declared = DNS_MEMBERS.map(({ name, peerPort }) => `member=${name}=http://127.0.0.1:${peerPort}`);
-    const url = await site.curl(`${SERVICE_URL}/new?size=3&${declared.join("&")}`);
+    const listed = DNS_MEMBERS.map(({ name, peerPort }) => `member=${name}=http://127.0.0.1:${peerPort}`);
+    const url = await site.curl(`${SERVICE_URL}/new?size=3&${listed.join("&")}`);
     const domain = await bootFromDns(site, url);
     await site.startMachine(site.node, { name: "proxy", flags: [`--discovery-srv=${domain}`, "--proxy=on"] });
     await site.awaitServing(["proxy"]);
@@ -162,8 +162,8 @@ describe.each(AGES)("after %s", (_age, days) => {
     );
     const url = await site.curl(`${service}/new?size=1`);
     await expectExpiryNotice(site, url, 1);
-    const declared = await site.curl(`${service}/new?size=1&member=a=http://192.0.2.1:2380`);
-    const declaredDomain = await site.curl(`${declared}?domain`);
+    const listed = await site.curl(`${service}/new?size=1&member=a=http://192.0.2.1:2380`);
+    const listedDomain = await site.curl(`${listed}?domain`);
     const joinUrl = await createJoinUrl(site, service, 1);
     await site.startMachine(site.node, { name: "open", flags: [`--discovery=${url}`] });
     await site.startMachine(withAgent(site.etcd, joinUrl), { name: "signed", scheme: "https" });
@@ -176,7 +176,7 @@ describe.each(AGES)("after %s", (_age, days) => {
     const expires = /^Expires: (.*)$/m.exec(await site.curl(`${service}/.well-known/security.txt`))?.[1];
     expect(Date.parse(expires ?? "")).toBeGreaterThan(Date.now());
     expect(await site.readHttpStatus(`${url}?status`)).toMatch(/^(404|410)$/);
-    expect(await site.resolvePeers(declaredDomain)).toHaveLength(1);
+    expect(await site.resolvePeers(listedDomain)).toHaveLength(1);
     const isKept = days < LIFETIME.publicReport;
     expect(await site.resolvePeers(signedDomain, "etcd-server-ssl")).toHaveLength(isKept ? 1 : 0);
 

@@ -167,15 +167,17 @@ export async function createLargeToken(port: number, members = 32): Promise<stri
 }
 
 /**
- * Creates a token whose page is very large. The page has commands for each declared member, in which the shell's and
- * HTML's quoting multiply every apostrophe.
+ * Creates a DNS token whose page is very large. The page has commands for the first members, and
+ * its forms repeat the name of every member.
  */
-function createTokenWithLargePage(port: number): Promise<string> {
+async function createTokenWithLargePage(port: number): Promise<string> {
   const members = Array.from(
-    { length: 7 },
-    (_, at) => `&member=${`m${at}`.padEnd(250, "'")}=http://m${at}.${LONG_DOMAIN}:2380`,
+    { length: 100 },
+    (_, at) => `member=${`m${at}`.padEnd(63, "n")}=http://m${at}.${LONG_DOMAIN}:2380`,
   );
-  return createToken(port, members.length, members.join(""));
+  const headers = { "Content-Type": "application/x-www-form-urlencoded" };
+  const url = await sendOk({ port, method: "POST", path: "/new", headers }, members.join("&"));
+  return new URL(url).pathname.slice(1);
 }
 
 /** Sends HTTP/2 frames, and replaces each connection when it has been idle for `idleMs`. */

@@ -75,6 +75,63 @@ test("a user creates a token and reads its page without JavaScript", async (cont
   expect(await page.getByRole("button", { name: "Copy" }).count()).toBe(0);
 });
 
+test.for(["with", "without"])(
+  "the owner of a DNS token adds, moves and removes a member %s JavaScript",
+  async (mode, context) => {
+    const url = await service.createToken("member=infra0=http://10.0.1.10:2380");
+    const page = await visit(context, url, { javaScriptEnabled: mode === "with" });
+    const form = page.locator("#edit form:visible");
+    /** Submits the form, checks the result, and returns the peer URLs on the token's page. */
+    const submit = async (headline: string, step: string): Promise<string[]> => {
+      await form.getByRole("button").click();
+      await waitForHeadline(page, headline);
+      expect(await page.locator("main").innerText()).toContain(step);
+      await page.getByRole("link", { name: "Back to the token" }).click();
+      await waitForHeadline(page, "listed in DNS");
+      await page.waitForLoadState();
+      return page.locator("#members .url").allTextContents();
+    };
+
+    await form.getByLabel("Name").fill("infra1");
+    await form.getByLabel("Peer URL").fill("http://10.0.1.11:2380");
+    expect(await submit("Member infra1 added", "etcdctl member add infra1")).toEqual([
+      "http://10.0.1.10:2380",
+      "http://10.0.1.11:2380",
+    ]);
+
+    await page.getByRole("radio", { name: "Move", exact: true }).check();
+    await form.getByRole("combobox").selectOption("infra1");
+    await form.getByLabel("Peer URL").fill("http://10.0.1.21:2380");
+    expect(await submit("Member infra1 moved", "etcdctl member update")).toEqual([
+      "http://10.0.1.10:2380",
+      "http://10.0.1.21:2380",
+    ]);
+
+    await page.getByRole("radio", { name: "Remove" }).check();
+    await form.getByRole("combobox").selectOption("infra0");
+    expect(await submit("Member infra0 removed", "etcdctl member remove")).toEqual(["http://10.0.1.21:2380"]);
+  },
+);
+
+test("a live update of a DNS token's page keeps what the owner has entered", async (context) => {
+  const url = await service.createToken("member=b=http://10.0.1.11:2380&member=c=http://10.0.1.12:2380");
+  const page = await visit(context, url);
+  const form = page.locator("#edit form:visible");
+  await page.getByRole("radio", { name: "Move", exact: true }).check();
+  await form.getByRole("combobox").selectOption("c");
+  await form.getByLabel("Peer URL").fill("http://10.0.1.22:2380");
+  const edits = [
+    ["PUT", "a?url=http://10.0.1.10:2380", "3 members"],
+    ["DELETE", "b", "2 members"],
+  ] as const;
+  for (const [method, path, headline] of edits) {
+    await fetch(`${url}/members/${path}`, { method });
+    await waitForHeadline(page, headline);
+    expect(await form.getByRole("combobox").inputValue()).toBe("c");
+    expect(await form.getByLabel("Peer URL").inputValue()).toBe("http://10.0.1.22:2380");
+  }
+});
+
 test("the pages work with the keyboard alone, and a live update keeps the focus", async (context) => {
   const page = await visit(context, service.url, { permissions: ["clipboard-read"] });
   const getFocusedName = (): Promise<string> =>
@@ -128,11 +185,9 @@ test("the token page has landmarks, headings and lists for a screen reader", asy
 test("the service's pages are legible on a phone in light and dark mode", async (context) => {
   const url = await service.createToken("size=2");
   for (const at of [1, 2, 3]) await service.register(url, `infra${at}`, at);
-  const declared = await service.createToken(
-    "size=2&domain=a.example.com&member=infra0=http://10.0.1.10:2380",
-  );
+  const listed = await service.createToken("domain=a.example.com&member=infra0=http://10.0.1.10:2380");
   const page = await visit(context, url, { viewport: SMALL });
-  for (const each of [url, declared, `${service.url}/nothing`, service.url]) {
+  for (const each of [url, listed, `${service.url}/nothing`, service.url]) {
     await page.goto(each);
     expect(await measureLegibility(page)).toEqual({ faint: [], width: SMALL.width });
   }

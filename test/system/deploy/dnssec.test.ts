@@ -13,7 +13,7 @@ const ZONE = "d.example.com";
 const SIGNER = "192.0.2.53";
 const PARENT = "192.0.2.1";
 const RESOLVER = "192.0.2.2";
-const DECLARED = `size=3&${MEMBERS.map((host, i) => `member=infra${i}=http://${host}:2380`).join("&")}`;
+const LISTED = `size=3&${MEMBERS.map((host, i) => `member=infra${i}=http://${host}:2380`).join("&")}`;
 const VALIDATED = /status: NOERROR.*\n;; flags:[^;]* ad[ ;]/;
 
 /** Follows the guide: starts the service and Knot, and puts the zone's DS record into the signed parent zone. */
@@ -97,7 +97,7 @@ test("etcd boots through a validating resolver, and new members arrive by IXFR",
   const { lab, etcd, place, service, signer, startResolver, dig, publish } = await deploy(context);
   await startResolver();
   const mark = service.program.mark();
-  const { domain } = await publish(service.newToken(DECLARED));
+  const { domain } = await publish(service.newToken(LISTED));
   expect(await dig(RESOLVER, `_etcd-server._tcp.${domain}`, "SRV")).toMatch(VALIDATED);
   await startMembers(lab, etcd, place, ["--discovery-srv", domain]);
 
@@ -121,7 +121,7 @@ test("etcd boots through a validating resolver, and new members arrive by IXFR",
 
 test("the resolver rejects a forged answer and an unsigned one", async (context) => {
   const { lab, service, signer, serveFile, startResolver, dig, publish } = await deploy(context);
-  const { domain } = await publish(service.newToken(DECLARED));
+  const { domain } = await publish(service.newToken(LISTED));
   const srv = `_etcd-server._tcp.${domain}`;
   await lab.ok("knotc", ["-c", signer.config, "--blocking", "--force", "zone-flush"]);
   await signer.program.stop();
@@ -153,7 +153,7 @@ function hashName(name: string): string {
 
 test("nobody can walk the zone, but a dictionary finds a guessable name", async (context) => {
   const { service, dig, publish } = await deploy(context);
-  const secret = await publish(service.newToken(DECLARED));
+  const secret = await publish(service.newToken(LISTED));
   const custom = `${service.url}/v2/keys/discovery/production`;
   await service.curl("--fail-with-body", "-XPUT", "-d", "value=3", `${custom}/_config/size`);
   await expect.poll(() => dig(SIGNER, `production.${ZONE}`, "TXT")).toContain("size=");

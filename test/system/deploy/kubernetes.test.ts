@@ -203,8 +203,8 @@ test("the pods wait for each other's DNS records, form a cluster, and serve a fr
 
   const before = pods.map(({ start }) => start(waiting));
   await Promise.all(before.map(async (program) => program.waitForOutput(/^0 of 3 members found in DNS$/m)));
-  const declared = pods.map(({ name, address }) => `member=${name}=http://${address}:2380`).join("&");
-  await dns.newToken(`size=3&domain=etcd.default.svc.cluster.local&${declared}`);
+  const listed = pods.map(({ name, address }) => `member=${name}=http://${address}:2380`).join("&");
+  await dns.newToken(`size=3&domain=etcd.default.svc.cluster.local&${listed}`);
   for (const program of before) expect(await program.waitForExit()).toEqual({ code: 0, signal: null });
 
   const running = pods.map(({ start }) => start(member));

@@ -35,7 +35,7 @@ interface Step extends Omit<Stall, "ms"> {
   readonly ms?: number;
   /** The founder whose request meets the stall. The default is the last one, whose registration completes the token. */
   readonly founder?: "first";
-  readonly token?: "declared" | "custom";
+  readonly token?: "custom";
 }
 
 const STEPS: Readonly<Record<string, Step>> = {
@@ -43,7 +43,6 @@ const STEPS: Readonly<Record<string, Step>> = {
   "the list": { request: LIST },
   "the PUT, before its commit": { request: PUT, commit: "before" },
   "the PUT, after its commit": { request: PUT, commit: "after" },
-  "the PUT of a declared member, after its commit": { request: PUT, commit: "after", token: "declared" },
   "the PUT to a custom token, after its commit": { request: PUT, commit: "after", token: "custom" },
   // HAProxy's second try succeeds and is confirmed, and only then does the first try reach the store.
   "the PUT, at one front end": { request: PUT, commit: "before", founder: "first", isLocal: true, ms: 2500 },
@@ -57,13 +56,11 @@ const STEPS: Readonly<Record<string, Step>> = {
 
 /** A founder with a supervisor that restarts it. */
 class Founder {
-  readonly declaration: string;
   exits = 0;
   readonly #start: (discoveryUrl: string) => Promise<Member>;
   #member: Member | undefined;
 
   constructor(lab: Lab, etcd: EtcdBinaries, site: StalledStore, name: string, peerPort: number) {
-    this.declaration = `member=${name}=http://127.0.0.1:${peerPort}`;
     const trust = etcd.version === "quorate" ? [`--discovery-cacert=${site.ca}`] : [];
     const env = { SSL_CERT_FILE: site.ca };
     this.#start = (url) =>
@@ -105,13 +102,8 @@ class Founder {
   }
 }
 
-async function createToken(
-  site: StalledStore,
-  { token }: Step,
-  founders: readonly Founder[],
-): Promise<string> {
-  const declarations = token === "declared" ? founders.map(({ declaration }) => declaration) : [];
-  if (token !== "custom") return site.curl(["/new?size=2", ...declarations].join("&"));
+async function createToken(site: StalledStore, { token }: Step): Promise<string> {
+  if (token !== "custom") return site.curl("/new?size=2");
   const url = `${site.url}/v2/keys/discovery/cafe`;
   await site.curl("-XPUT", "-d", "value=2", `${url}/_config/size`);
   return url;
@@ -131,18 +123,13 @@ test.concurrent.for([...ETCDS, ["quorate node", quorateNode] as const])(
       if (found === quorateNode && step.commit !== "after") continue;
       const first = new Founder(lab, etcd, site, "first", await getFreePort());
       const last = new Founder(lab, etcd, site, "last", await getFreePort());
-      const url = await createToken(site, step, [first, last]);
+      const url = await createToken(site, step);
       const stall = { ms: STALL_MS, ...step };
 
       const stalledFirst = step.founder === "first" ? site.stallAt(stall) : undefined;
       const firstRun = first.run(url);
       await stalledFirst;
-      // The founders of a declared token do not wait for each other's registration.
-      const isFirstDone = async (): Promise<boolean> =>
-        step.token === "declared"
-          ? (await site.curl(`${url}?status`)).match(/"unconfirmed"/g)?.length === 1
-          : first.isWaiting;
-      await eventually("the first founder is confirmed", async () => (await isFirstDone()) || undefined);
+      await eventually("the first founder is confirmed", () => Promise.resolve(first.isWaiting || undefined));
       if (step.isLocal === true) await site.waitUntilHealthy();
       const stalled = stalledFirst ?? site.stallAt(stall);
       expect([name, await last.run(url), await firstRun]).toEqual([name, "serves", "serves"]);

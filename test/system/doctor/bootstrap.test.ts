@@ -159,6 +159,8 @@ async function startResolver(lab: Lab, place: Place, dnsmasq: string): Promise<v
       "--no-daemon",
       "--no-resolv",
       "--no-hosts",
+      // A DNS token's records could otherwise expire just when the test needs them to be stale.
+      "--min-cache-ttl=300",
       "--listen-address=127.0.0.1",
       "--bind-interfaces",
       "--user=root",
@@ -183,7 +185,7 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
   const allowed = ["--dns-allow-domain", "example.com"];
   const server = ["--dns-name-server", "ns.example.com", "--dns-name-server-address", "10.0.1.10"];
   const service = await Quorate.start(lab, { place, dns: "10.0.1.10:53", flags: [...allowed, ...server] });
-  const declare = async (domain: string, ...urls: readonly string[]): Promise<string> =>
+  const createDnsToken = async (domain: string, ...urls: readonly string[]): Promise<string> =>
     service.newToken(
       `size=${urls.length}&domain=${domain}&${urls.map((url, at) => `member=infra${at + 1}=${url}`).join("&")}`,
     );
@@ -201,7 +203,7 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
     dns_failing: containing("the SRV lookup for broken.example failed"),
   });
 
-  await declare(
+  await createDnsToken(
     "half.example.com",
     "http://10.0.1.10:2380",
     "http://10.0.1.11:2380",
@@ -213,7 +215,7 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
   });
 
   const hosts = ADDRESSES.map((host) => `http://${host}:2380`);
-  const first = await declare("example.com", ...hosts);
+  const first = await createDnsToken("example.com", ...hosts);
   const members = await Promise.all(
     ADDRESSES.map(async (host, at) => {
       const name = `infra${at + 1}`;
@@ -249,9 +251,9 @@ test("doctor diagnoses missing, failing, mismatched and stale records of a DNS b
     srv_scheme: containing("the records are for http"),
   });
 
-  // Declare the cluster again while the resolver still caches the old records.
+  // Create the token again while the resolver still caches the old records.
   await service.curl("-X", "DELETE", first);
-  await declare("example.com", ...hosts.slice(0, 2), "http://10.0.1.12:2480");
+  await createDnsToken("example.com", ...hosts.slice(0, 2), "http://10.0.1.12:2480");
   expect(await examine(["example.com"])).toEqual({
     resolver_stale: containing("has stale records for example.com"),
   });

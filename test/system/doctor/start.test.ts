@@ -2,6 +2,7 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import {
   DUPLICATE,
@@ -59,9 +60,13 @@ test("doctor and the page advise a new token only for a founder that is locked o
   const findings = await examine([], buildMemberCommand(first, ...flags));
   expect(JSON.stringify(findings.find(({ code }) => code === "member_lost_data"))).toMatch(advice);
 
-  // A declared member is listed in a complete token too, but it may still register.
-  const declarations = [first, second].map(({ name, peerUrl }) => `member=${name}=${peerUrl}`).join("&");
-  const fresh = [`--discovery=${await service.newToken(`size=2&${declarations}`)}`];
+  // A founder that never confirmed its registration is listed in a complete token too, but it may register again.
+  const freshUrl = await service.newToken("size=2");
+  for (const { name, peerUrl } of [first, second]) {
+    const key = `${freshUrl}/${computeDiscoveryMemberId([peerUrl], freshUrl)}`;
+    await service.curl("--fail-with-body", "-XPUT", "-d", `value=${name}=${peerUrl}`, key);
+  }
+  const fresh = [`--discovery=${freshUrl}`];
   expect(await examineCodes(buildMemberCommand(first, ...fresh))).not.toContain("member_lost_data");
   const restart = (member: Member): Promise<Member> =>
     startAgain(lab, etcd, member, { flags: fresh, dataDir: `${member.dataDir}-new` });

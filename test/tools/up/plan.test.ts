@@ -52,9 +52,9 @@ test.each<[title: string, isOn: boolean, changes: Partial<Plan>, version: string
   expect(enablesV2({ ...plan, ...changes }, version, flags)).toBe(isOn);
 });
 
-test("up declares DNS members by address, and starts undeclared ones as proxies", () => {
-  const declared = buildTokenOptions(byDns).members;
-  expect(declared).toEqual(["infra1=http://127.0.0.1:2380", "infra2=http://127.0.0.1:2390"]);
+test("up lists DNS members by address, and starts unlisted ones as proxies", () => {
+  const listed = buildTokenOptions(byDns).members;
+  expect(listed).toEqual(["infra1=http://127.0.0.1:2380", "infra2=http://127.0.0.1:2390"]);
   expect(getFlagsAt(byDns, 1)).toContain("--initial-advertise-peer-urls=http://127.0.0.1:2390");
   expect(getFlagsAt(byDns, 1).slice(-2)).toEqual(["--discovery-srv=xyz.discovery.internal", "--more"]);
   expect(getFlagsAt(byDns, 2).slice(-2)).toEqual(["--proxy=on", "--more"]);

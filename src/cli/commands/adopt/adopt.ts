@@ -1,4 +1,5 @@
 /** `quorate adopt`: gives a running cluster a signed token, replaces its secret, or points an existing token at it. */
+
 import { BOTH_JOIN_URLS } from "#agent/rules/machine-status.ts";
 import { adoptCluster, createSuccessor } from "#agent/token/adopt-cluster.ts";
 import { formatSettings } from "#agent/token/report-cluster.ts";
@@ -16,6 +17,7 @@ import { classifyReach } from "#tools/doctor/hosts.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";
+import { checkDomainIsUnused, describeNeededNames } from "./member-names.ts";
 import { readEndpoints } from "./read-endpoints.ts";
 import { finishRotation, inspectPredecessor } from "./replace-secret.ts";
 
@@ -100,6 +102,7 @@ async function createJoinUrl(values: AdoptValues, server: string | undefined): P
   const newServer = server ?? oldServer;
   const { cluster, known } = await inspectPredecessor(oldUrl, oldToken, reading);
   if (known === undefined) return adoptEndpoints(values, newServer, oldToken.key);
+  checkDomainIsUnused(cluster.members, values.domain);
   const joinUrl = formatJoinUrl(newServer, new TokenKey());
   const predecessor = { token: oldToken.key.token, isAtSameService: newServer === oldServer, known };
   const report = await createSuccessor(
@@ -155,6 +158,8 @@ function summarize(report: ReportContent): string {
 
 function printWarnings({ members }: ReportContent): void {
   for (const warning of members.flatMap(listWarnings)) printNote(`warning: ${warning}`);
+  const neededNames = describeNeededNames(members);
+  if (neededNames !== undefined) printNote(neededNames);
 }
 
 /**

@@ -10,9 +10,10 @@ import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.
 import { type ConnectionOptions, MemberConnection } from "#wire/etcd/member-connection.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AdoptValues } from "./adopt-flags.ts";
+import { checkDomainIsUnused } from "./member-names.ts";
 
 /**
- * Reads all endpoints, and checks that they belong to the same cluster.
+ * Reads all endpoints, and checks that they belong to the same cluster, which does not need the names in `--domain`.
  * @param key Supplies the certificates that the flags leave out.
  * @throws RefusedError other_cluster, or the errors of `readCluster` and `openClientAccess`.
  */
@@ -39,7 +40,9 @@ export async function readEndpoints(values: AdoptValues, key?: TokenKey): Promis
       { advice: "correct --endpoints" },
     );
   }
-  return must(views[0], () => "no endpoint was given");
+  const cluster = must(views[0], () => "no endpoint was given");
+  checkDomainIsUnused(cluster.members, values.domain);
+  return cluster;
 }
 
 /** Tries https and then http, because a join URL does not say whether its cluster uses TLS. */

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { type Command, defineCommand, printNote } from "#cli/support/command.ts";
+import { isHostLabel } from "#discovery/rules/domain-name.ts";
 import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
@@ -60,6 +61,8 @@ const PEER: CertificateKind = {
   explanation: `--hosts must include every host in --initial-advertise-peer-urls.
 Also include the source address of the member's connections, which its peers verify.
 They match a wildcard only against the PTR record of that address.
+
+For a member of a DNS token that is listed with its IP address, --name and --discovery-srv are enough.
 `,
   usages: ["server", "client"],
   hosts: [],
@@ -107,7 +110,7 @@ function defineIssueCommand({
         }),
         "discovery-srv": withoutVariable({
           ...text(
-            "domain of the cluster's SRV records; adds DOMAIN and a wildcard for the names directly below it to the hosts",
+            "domain of the cluster's SRV records; adds NAME.DOMAIN, DOMAIN and a wildcard for the names directly below it to the hosts",
             "",
             "DOMAIN",
           ),
@@ -139,7 +142,10 @@ ${explanation}`,
     ],
     run({ hosts, discoverySrv, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
-      if (needsHosts && hosts.length === 0) {
+      // Peers accept a connection from the address behind this name, so the member can move without a new certificate.
+      const ownNames =
+        discoverySrv !== "" && isHostLabel(given) ? [`${given.toLowerCase()}.${discoverySrv}`] : [];
+      if (needsHosts && hosts.length + ownNames.length === 0) {
         throw new UsageError("--hosts is missing: list this member's host names and IP addresses");
       }
       if (name === "") throw new UsageError("--name is missing: set it to the user name");
@@ -148,13 +154,14 @@ ${explanation}`,
       const files = getKeyPairFiles(dir, `${name}-${kind}`);
       // etcdctl checks the SRV target, or the domain itself with --insecure-discovery=false.
       const srvHosts = discoverySrv === "" ? [] : [discoverySrv, `*.${discoverySrv}`];
-      const all = [...new Set([...hosts, ...srvHosts, ...always])];
+      const all = [...new Set([...hosts, ...ownNames, ...srvHosts, ...always])];
       issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
       const until = made === undefined ? "" : `, valid until ${formatUtcDay(made.validToDate)}`;
       printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);
       if (
         kind === "peer" &&
+        ownNames.length === 0 &&
         all.some((host) => host.startsWith("*")) &&
         all.every((host) => isIP(host) === 0)
       )

@@ -24,13 +24,19 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
       token.hash,
       token.label,
       token.created_by,
-      formatHealth(token, now) ?? token.state,
-      `${Math.min(token.registered, token.size)}/${token.size}${token.proxies ? `, ${plural(token.proxies, "proxy", "proxies")}` : ""}`,
+      token.kind === "dns" ? "in DNS" : (formatHealth(token, now) ?? token.state),
+      formatMemberCount(token),
       formatRoughDuration(now - Date.parse(token.created_at)),
       token.expires_at === undefined ? "never" : formatRoughDuration(Date.parse(token.expires_at) - now),
       token.problem && truncate(token.problem, PROBLEM_LENGTH_MAX),
     ]),
   ]);
+}
+
+function formatMemberCount({ kind, registered, size, proxies }: TokenSummary): string {
+  if (kind === "dns") return String(size);
+  const members = `${Math.min(registered, size)}/${size}`;
+  return proxies ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
 }
 
 export function formatTokenDetails(token: TokenDetails): string {

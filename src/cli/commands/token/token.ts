@@ -16,16 +16,18 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
+import { removeMember, setMember } from "./members.ts";
 import { networks, purge } from "./storage.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
-const HELP = `quorate token: list, show, extend and delete discovery tokens
+const HELP = `quorate token: list, show, edit, extend and delete discovery tokens
 
 Usage: quorate token COMMAND [FLAGS]
 
-These commands need an admin key, except that a join URL is enough for \`delete\`. On the server, run
-them with sudo, and they find the installed service and its admin key. From another machine, set
---server, and set --access-key-file to a file with one of the service's admin keys.
+These commands need an admin key, except that a join URL is enough for \`delete\`, and the owner of a
+DNS token can edit its members. On the server, run them with sudo, and they find the installed service
+and its admin key. From another machine, set --server, and set --access-key-file to a file with one
+of the service's admin keys.
 
 To create a token, use \`quorate new\`. To change the size of a cluster, use \`quorate resize\`.
 `;
@@ -104,7 +106,7 @@ Without an argument, the command looks for a join URL in the usual places, such 
 Because that may belong to a different cluster than you think, it only prints which token it would
 delete, unless you add --yes.
 
-A permanent token, which has declared members or a domain, also needs --yes, because a cluster that
+A permanent token, which has a member list or a domain, also needs --yes, because a cluster that
 booted with --discovery-srv stops working without its DNS names.
 `,
   examples: [
@@ -150,6 +152,8 @@ export const token = defineCommandGroup("token", HELP, {
   list,
   show,
   extend,
+  "set-member": setMember,
+  "remove-member": removeMember,
   delete: remove,
   networks,
   purge,

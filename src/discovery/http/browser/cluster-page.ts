@@ -3,6 +3,7 @@
 import { html } from "hono/html";
 import {
   hasRegistered,
+  isDnsToken,
   isSealed,
   listProxies,
   listRegisteredVoters,
@@ -49,6 +50,7 @@ import {
   renderProblemsBanner,
   renderReportAge,
 } from "./health-view.ts";
+import { renderMemberForms } from "./member-forms.ts";
 import { formatJoinVariable } from "./signed-commands.ts";
 import { type CommandContext, formatQuorateCommand, isLocalService } from "./start-commands.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
@@ -80,14 +82,14 @@ const HEALTH_UNKNOWN = "This service does not know whether the members are runni
 
 export function renderClusterPage(view: ClusterPageData): PageContent {
   const { cluster } = view;
+  if (isDnsToken(cluster)) return renderDnsTokenPage(view);
   const health = assessTokenHealth(cluster, view.now);
   if (health !== undefined) return renderRunningPage(view, health);
   const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
   const [tone, title, detail] = describeProgress(view, registered);
-  const progress = isSealed(cluster) ? cluster.size : registered;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
-<progress class="${tone}" max="${cluster.size}" value="${progress}" aria-label="${title}"></progress>
+<progress class="${tone}" max="${cluster.size}" value="${registered}" aria-label="${title}"></progress>
 <div id="notices">${renderRefusals(view, isComplete)}${renderWarnings(view)}</div>
 ${section("address", "Discovery URL", renderDiscoveryUrl(view))}
 ${section("members", "Members", renderMembers(view))}
@@ -128,6 +130,28 @@ ${section("start", "Add or replace a machine", renderStartSection(cluster, view,
 ${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
 ${section("token", "About this token", renderTokenFacts(view))}
 <div class="folds" id="folds">${renderRefusalHistory(view)}${fold("dns", "DNS records", renderDnsRecords(view))}</div>`;
+  return { title, main };
+}
+
+/** Renders a DNS token's page. It leads with the domain, which is all that members and clients should get. */
+function renderDnsTokenPage(view: ClusterPageData): PageContent {
+  const { cluster, domain, root } = view;
+  const title = `${plural(cluster.size, "member")} listed in DNS`;
+  const address =
+    domain === undefined
+      ? html`<p>This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.</p>`
+      : html`<div class="primary">${copyable(domain, "Copy the domain")}</div><p class="hint">Members and clients pass this to <code>--discovery-srv</code>. It is not a secret.</p>`;
+  const powers = view.isProtected ? "anyone with this URL and the owner key" : "anyone with this URL";
+  const facts = html`${copyable(view.discoveryUrl, "Copy the token\u2019s URL")}<p class="hint">Keep it secret, and do not give it to the members: ${powers} can redirect the cluster and its clients.</p>${renderLifetime(cluster)}`;
+  const main = html`${verdict("good", title, withLabel(cluster, HEALTH_UNKNOWN))}
+${section("address", "Domain", address)}
+<div id="notices">${renderWarnings(view)}</div>
+${section("members", "Members", renderMembers(view))}
+${section("start", "Start the members", renderStartSection(cluster, view, root))}
+${section("use", "Use the cluster", renderUseSection(cluster, view, root))}
+${section("edit", "Change the members", renderMemberForms(cluster, view, root))}
+${section("token", "About this token", facts)}
+<div class="folds" id="folds">${fold("result", "Static member list", renderStaticMembers(cluster))}${fold("dns", "DNS records", renderDnsRecords(view))}</div>`;
   return { title, main };
 }
 
@@ -188,8 +212,6 @@ function describeProgress(
   const proxies = listProxies(cluster).length;
   const machines = proxies > 0 ? describeRoles(size, proxies) : `${size} of ${all} registered`;
   if (registered === size) return ["good", `Complete: ${machines}`, `Discovery is done. ${HEALTH_UNKNOWN}`];
-  if (isSealed(cluster))
-    return ["good", `Ready: ${size} of ${all} declared`, `The members can start. ${HEALTH_UNKNOWN}`];
   if (hasFoundingEnded(cluster, view.now))
     return [
       "bad",
@@ -222,7 +244,7 @@ function renderRow(member: TokenMember, now: number, state = badge("good", "Regi
   const identity = html`<b>${member.name}</b><span class="url">${formatPeerUrls(member)}</span>`;
   return hasRegistered(member)
     ? html`<li class="here">${identity}<span class="when">${renderTimeAgo(member.registeredAt, now)}</span>${state}</li>`
-    : html`<li class="missing">${identity}${badge("neutral", "Declared")}</li>`;
+    : html`<li class="here">${identity}${badge("neutral", "Listed")}</li>`;
 }
 
 function renderMoreLink(count: number): Markup | "" {

@@ -1,7 +1,7 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
 
 import { html } from "hono/html";
-import { hasRegistered, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { hasRegistered, isDnsToken, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -52,7 +52,7 @@ function renderPlainNotice(cluster: TokenCluster, root: string): Markup {
 }
 
 function renderAdvice({ members }: TokenCluster): Markup | "" {
-  return members.some(hasRegistered)
+  return members.length > 0
     ? ""
     : html`<p class="hint" id="one-method">Use the same method for all members.</p>`;
 }
@@ -101,9 +101,9 @@ export function renderUseSection(
     label,
     content: copyable(formatCheckCommands(program, endpoints), `Copy the commands for ${label}`),
   }));
-  return html`<p class="hint">Check the members’ health, and store a key. Members register only their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
+  return html`<p class="hint">Check the members’ health, and store a key. The service only knows their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
 ${renderDigCommand(context)}
-<p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/by-hand#add-a-member">add a member</a>.</p>`;
+${isDnsToken(cluster) ? "" : html`<p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/by-hand#add-a-member">add a member</a>.</p>`}`;
 }
 
 function renderDigCommand(context: CommandContext): Markup | "" {

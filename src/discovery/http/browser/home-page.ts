@@ -27,7 +27,8 @@ const FIELD_BY_CODE: Partial<Record<ErrorCode, Field>> = {
   bad_domain: "domain",
   domain_not_allowed: "domain",
   domain_taken: "domain",
-  bad_declaration: "member",
+  bad_member: "member",
+  value_malformed: "member",
   name_taken: "member",
   url_taken: "member",
   loopback_url: "member",
@@ -207,7 +208,7 @@ function renderAboutSection(options: ServeOptions): Markup {
 <dl class="about">
 ${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${contact}">${contact}</a></dd>`}
 <dt>Lifetime</dt>
-<dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with declared members${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
+<dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
 <dt>Stored</dt>
 <dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
 <dt>Visible to</dt>

@@ -7,6 +7,7 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
+import type { MemberChange } from "#wire/discovery/token-status.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#wire/web/components.ts";
 import { Documentation } from "#wire/web/documentation.ts";
@@ -34,6 +35,7 @@ import { getV2ErrorStatus, type V2Rejection } from "../v2-error.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 import { renderClusterPage } from "./cluster-page.ts";
 import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
+import { renderEditResult } from "./member-forms.ts";
 
 /** The maximum number of live pages per cluster, which bounds the work for one change. Beyond it, a page reconnects. */
 const CLUSTER_STREAMS_MAX = 200;
@@ -164,6 +166,12 @@ export class BrowserPages {
     return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, (bytes) => charge?.add(bytes));
   }
 
+  serveEditResult(c: HttpContext, result: MemberChange | V2Rejection): Promise<Response> {
+    const status = result instanceof Error ? getV2ErrorStatus(result.reason) : 200;
+    const tokenLink = getRelativeRoot(c.req.url) + c.req.param("token");
+    return respondWithPage(c, renderEditResult(result, tokenLink), { status });
+  }
+
   serveError(c: HttpContext, { reason, message, headers }: V2Rejection): Promise<Response> {
     const status = getV2ErrorStatus(reason);
     return respondWithPage(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
@@ -220,7 +228,7 @@ function renderOwnerKeyPage(tokenLink: string, ownerKey: string): PageContent {
 <section aria-labelledby="owner-key">
 <h2 id="owner-key">Owner key</h2>
 ${copyable(ownerKey, "Copy the owner key")}
-<p class="hint">You need it to delete the token or a registration. Members do not need it.</p>
+<p class="hint">You need it to delete the token or a registration, and to edit a DNS token. Members do not need it.</p>
 </section>
 <nav class="guides" aria-label="Next step"><a href="${tokenLink}"><b>Continue to the token</b> Discovery URL and start commands</a></nav>`,
   };

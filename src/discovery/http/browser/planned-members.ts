@@ -2,12 +2,7 @@
  * The names and ports that a token's page gives to members. The start commands and the commands that check the
  * cluster both use this plan, because members register no client URLs. Pure.
  */
-import {
-  hasRegistered,
-  listRegisteredVoters,
-  type Scheme,
-  type TokenCluster,
-} from "#discovery/rules/cluster.ts";
+import { listRegisteredVoters, type Scheme, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 
@@ -19,7 +14,6 @@ export interface PlannedMember {
   readonly host: string;
   readonly peerPort: number;
   readonly clientPort: number;
-  readonly hasRegistered: boolean;
 }
 
 /**
@@ -46,12 +40,11 @@ export function planLocalMembers(seed: string, count: number): readonly PlannedM
     host: "127.0.0.1",
     clientPort: first + 2 * at + 1,
     peerPort: first + 2 * at + 2,
-    hasRegistered: false,
   }));
 }
 
 /**
- * Returns the registered and declared voters. Members on one machine cannot share a client port, so each is assumed to
+ * Returns the registered or listed voters. Members on one machine cannot share a client port, so each is assumed to
  * use the port below its peer port, like etcd's 2379 and 2380.
  */
 export function listKnownMembers(cluster: TokenCluster, defaultClientPort: number): readonly PlannedMember[] {
@@ -74,9 +67,15 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
       host,
       peerPort: port,
       clientPort,
-      hasRegistered: hasRegistered(member),
     };
   });
+}
+
+export function fitsOneMachine({ size }: TokenCluster, known: readonly PlannedMember[]): boolean {
+  return (
+    size <= LOCAL_MEMBERS_MAX &&
+    known.every(({ scheme, host }) => scheme === "http" && isLoopbackUrlHost(host))
+  );
 }
 
 /** Returns the members that would complete the cluster on one machine, or undefined if it cannot run on one. */
@@ -84,15 +83,14 @@ export function planMissingLocalMembers(
   cluster: TokenCluster,
   known: readonly PlannedMember[],
 ): readonly PlannedMember[] | undefined {
-  if (cluster.size > LOCAL_MEMBERS_MAX) return undefined;
-  if (!known.every(({ scheme, host }) => scheme === "http" && isLoopbackUrlHost(host))) return undefined;
+  if (!fitsOneMachine(cluster, known)) return undefined;
   const free = planLocalMembers(cluster.token, LOCAL_MEMBERS_MAX).filter((local) =>
     known.every(
       ({ name, peerPort, clientPort }) =>
         name !== local.name && peerPort !== local.peerPort && clientPort !== local.clientPort,
     ),
   );
-  return [...known.filter((member) => !member.hasRegistered), ...free.slice(0, cluster.size - known.length)];
+  return free.slice(0, cluster.size - known.length);
 }
 
 export function formatPlannedPeerUrl({ scheme, host, peerPort }: PlannedMember): string {

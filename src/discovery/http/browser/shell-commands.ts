@@ -31,7 +31,7 @@ export function formatLocalStartCommand(
   const { name = "" } = member;
   const peerUrl = quoteForShell(formatPlannedPeerUrl(member));
   const clientUrl = quoteForShell(formatPlannedClientUrl(member));
-  // A declared name could contain a path, or be too long for a file name.
+  // A name from version 0.5 could contain a path, or be too long for a file name.
   const folder = `${name.slice(0, FOLDER_NAME_MAX).replaceAll(/\W/g, "_")}-${fnvHashText(token + name, FNV_OFFSET_BASIS).toString(16)}`;
   return joinContinuationLines([
     `${program} --data-dir ${DEMO_FOLDER}/${folder} --name ${quoteForShell(name)}`,
@@ -77,8 +77,8 @@ export function formatStartCommand(
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
 
-/** Returns the command that creates a token with declared members. */
-export function formatDeclareCommand(
+/** Returns the command that creates a DNS token. */
+export function formatDnsTokenCommand(
   service: {
     readonly base: string;
     readonly needsKey?: boolean | undefined;
@@ -89,7 +89,7 @@ export function formatDeclareCommand(
   const key = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
   const headers = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
   const command = joinContinuationLines([
-    `curl ${key}${headers}${quoteForShell(`${service.base}/new`)} -d size=${members.length}`,
+    `curl ${key}${headers}${quoteForShell(`${service.base}/new`)}`,
     ...members.map(
       (member) => `-d ${quoteForShell(`member=${member.name}=${formatPlannedPeerUrl(member)}`)}`,
     ),

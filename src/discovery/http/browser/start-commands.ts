@@ -1,12 +1,14 @@
-/** Chooses the ways to start an open token's missing members: on this machine, on several, or through DNS. Pure. */
+/** Chooses the ways to start a token's members: on this machine, on several, or through DNS. Pure. */
 
-import { hasRegistered, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isDnsToken, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
+import { getPublishedUrl } from "#discovery/rules/dns-token.ts";
 import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { tokenToV3Name } from "#discovery/rules/v3-name.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
+  fitsOneMachine,
   isLoopbackUrlHost,
   LOCAL_MEMBERS_MAX,
   listKnownMembers,
@@ -16,7 +18,7 @@ import {
 } from "./planned-members.ts";
 import {
   DEMO_FOLDER,
-  formatDeclareCommand,
+  formatDnsTokenCommand,
   formatLocalStartCommand,
   formatStartCommand,
   HEADERS_FILE,
@@ -65,8 +67,8 @@ interface Launch {
   readonly note?: string | undefined;
 }
 
-/** The maximum number of declared members that get their own command. The others appear as these members register. */
-const DECLARED_SHOWN_MAX = 7;
+/** The maximum number of a DNS token's members that get their own command. */
+const MEMBERS_SHOWN_MAX = 9;
 
 const NODE = "quorate node";
 const NEWER_VERSIONS =
@@ -104,7 +106,8 @@ export function chooseNameServer(context: CommandContext): HostPort | undefined 
  */
 export function listStartMethods(cluster: TokenCluster, context: CommandContext): readonly StartMethod[] {
   const known = listKnownMembers(cluster, context.defaultClientPort);
-  if (isSealed(cluster) && known.every((member) => member.hasRegistered)) return [];
+  if (isDnsToken(cluster)) return listDnsMethods(cluster, context, known);
+  if (isSealed(cluster)) return [];
   const local = planMissingLocalMembers(cluster, known);
   const launches = listUrlLaunches(cluster, context, known);
   const here = local && {
@@ -113,13 +116,12 @@ export function listStartMethods(cluster: TokenCluster, context: CommandContext)
     offers: buildLocalCommands(launches, local, cluster, context),
   };
   // The service rejects other machines once a member advertises loopback.
-  const apart =
-    here && known.length > 0 ? undefined : buildMultiMachineMethod(cluster, context, known, launches);
-  const dns = buildDnsMethod(cluster, context, known, local);
+  const apart = here && known.length > 0 ? undefined : buildMultiMachineMethod(cluster, context, launches);
+  const dns =
+    context.domain === undefined || known.length > 0 ? undefined : buildNewDnsTokenMethod(cluster, context);
   if (here && isLocalService(context))
     return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
-  const isMadeForDns = cluster.domain !== undefined && isSealed(cluster);
-  return (isMadeForDns ? [dns, apart, here] : [apart, here, dns]).filter((method) => method !== undefined);
+  return [apart, here, dns].filter((method) => method !== undefined);
 }
 
 const LOOPBACK_ONLY: StartMethod = {
@@ -132,30 +134,21 @@ const LOOPBACK_ONLY: StartMethod = {
 function buildMultiMachineMethod(
   cluster: TokenCluster,
   context: CommandContext,
-  known: readonly PlannedMember[],
   launches: readonly Launch[],
 ): StartMethod {
-  const declared = known.filter((member) => !member.hasRegistered);
   const anyMachine: PlannedMember = {
     name: undefined,
     scheme: /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
     host: "$IP",
     peerPort: 2380,
     clientPort: cluster.clientPort ?? context.defaultClientPort,
-    hasRegistered: false,
   };
-  const where =
-    declared.length > 0
-      ? "Run each member’s command on its own machine."
-      : "Run this on each machine. It uses the host name and first IP address.";
   return {
     label: "Several machines",
     hint: isLocalService(context)
       ? "This discovery URL is a loopback address, so another machine needs a tunnel to reach it."
-      : where,
-    offers: launches.map((launch) =>
-      buildPerMemberCommands(launch, declared.length > 0 ? declared : [anyMachine]),
-    ),
+      : "Run this on each machine. It uses the host name and first IP address.",
+    offers: launches.map((launch) => buildPerMemberCommands(launch, [anyMachine])),
   };
 }
 
@@ -187,7 +180,7 @@ function listUrlLaunches(
     ? "If a private CA signed this service’s certificate, add --discovery-cacert FILE."
     : undefined;
   const v3 = { program: "etcd 3.6 and newer", flags: byToken, note: tlsNote };
-  const first = cluster.members.find(hasRegistered)?.protocol;
+  const first = cluster.members[0]?.protocol;
   if (first === "v3") return [v3, { ...v3, program: NODE }];
   const isV2Only = v3Name === undefined || known.length > 0;
   const note = `${NEWER_VERSIONS} ${isV2Only ? "With this token, start 3.7 through quorate discover." : "Use --discovery-token with 3.7."}`;
@@ -198,19 +191,14 @@ function listUrlLaunches(
   ];
 }
 
-/**
- * Builds the method that uses DNS SRV. Members that start through DNS compute different IDs than members that register,
- * so it is offered only until the first registration.
- */
-function buildDnsMethod(
+/** Returns the only way to start the members of a DNS token, or none if the service does not serve DNS. */
+function listDnsMethods(
   cluster: TokenCluster,
   context: CommandContext,
   known: readonly PlannedMember[],
-  local: readonly PlannedMember[] | undefined,
-): StartMethod | undefined {
-  const { domain, records } = context;
-  if (domain === undefined || known.some((member) => member.hasRegistered)) return undefined;
-  if (!isSealed(cluster)) return buildDeclarationMethod(cluster, context);
+): readonly StartMethod[] {
+  const { domain } = context;
+  if (domain === undefined) return [];
   const flags = [`--discovery-srv ${quoteForShell(domain)}`];
   const server = chooseNameServer(context);
   const node = {
@@ -226,18 +214,19 @@ function buildDnsMethod(
     flags,
     note: `etcd asks the system’s resolver, which must know this domain.${version}`,
   };
-  const toDnsName = (host: string): string => findDnsName(host, domain, records);
-  return {
-    label: "DNS SRV",
-    hint: `${local ? TOGETHER : "Run each member’s command on its own machine."} Members that start through DNS do not register, so they stay “Declared”.`,
-    guide: getDnsGuide(context),
-    offers: local
-      ? buildLocalCommands([etcd, node], local, cluster, context)
-      : [buildPerMemberCommands(etcd, known, toDnsName), buildPerMemberCommands(node, known)],
-  };
+  const hosts = new Map(
+    cluster.members.map((member) => [member.name, parseHost(getPublishedUrl(cluster, member, domain))]),
+  );
+  const isLocal = fitsOneMachine(cluster, known);
+  const where = isLocal ? TOGETHER : "Run each member’s command on its own machine.";
+  const hint = `${where} For a member that joins a running cluster, add --initial-cluster-state existing.`;
+  const offers = isLocal
+    ? buildLocalCommands([etcd, node], known, cluster, context)
+    : [buildPerMemberCommands(etcd, known, hosts), buildPerMemberCommands(node, known)];
+  return [{ label: "DNS SRV", hint, guide: getDnsGuide(context), offers }];
 }
 
-function buildDeclarationMethod(
+function buildNewDnsTokenMethod(
   { token, size }: TokenCluster,
   context: CommandContext,
 ): StartMethod | undefined {
@@ -246,13 +235,13 @@ function buildDeclarationMethod(
   const members = planLocalMembers(`${token} by DNS`, size).map((member, at) =>
     isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
   );
-  const text = formatDeclareCommand(context, members);
+  const text = formatDnsTokenCommand(context, members);
   const ownerKey = context.isProtected
-    ? ` Keep ${HEADERS_FILE}, because it has the owner key that you need to delete that token.`
+    ? ` Keep ${HEADERS_FILE}, because it has the owner key that you need to edit or delete that token.`
     : "";
   return {
     label: "DNS SRV",
-    hint: `DNS must list the members before they start, and their names must outlast this token. So create a token that declares them${isLocal ? "" : ", with your own addresses"}, which never expires. Open the URL that this prints, and choose DNS SRV there.${ownerKey}`,
+    hint: `DNS must list the members before they start, and their names must outlast this token. So create a DNS token that lists them${isLocal ? "" : ", with your own addresses"}, which never expires. Then open the URL that this prints.${ownerKey}`,
     guide: getDnsGuide(context),
     offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
   };
@@ -288,30 +277,23 @@ function buildLocalCommands(
 
 /**
  * Builds one command for each member.
- * @param advertise Returns the host that a member advertises for its declared host.
+ * @param advertisedHosts By name, for the members that do not advertise the host on which they listen.
  */
 function buildPerMemberCommands(
   { program, flags, note }: Launch,
   members: readonly PlannedMember[],
-  advertise = (host: string): string => host,
+  advertisedHosts?: ReadonlyMap<string | undefined, string>,
 ): StartCommand {
-  const commands = members.slice(0, DECLARED_SHOWN_MAX).map((member) => ({
+  const commands = members.slice(0, MEMBERS_SHOWN_MAX).map((member) => ({
     name: member.name,
-    text: formatStartCommand(formatCommand(program, "quorate"), flags, member, advertise(member.host)),
+    text: formatStartCommand(
+      formatCommand(program, "quorate"),
+      flags,
+      member,
+      advertisedHosts?.get(member.name) ?? member.host,
+    ),
   }));
   return { program, note, commands };
-}
-
-/** Returns a host's name in the cluster's domain. etcd must find its own peer URL among the SRV records. */
-function findDnsName(host: string, domain: string, records: readonly RRset[]): string {
-  const address = host.replaceAll(/[[\]]/g, "");
-  const named = records.find(
-    (set) =>
-      (set.type === "A" || set.type === "AAAA") &&
-      set.name.endsWith(`.${domain}`) &&
-      set.data.includes(address),
-  );
-  return named?.name ?? host;
 }
 
 function getDnsGuide(context: CommandContext): readonly [text: string, path: string] {

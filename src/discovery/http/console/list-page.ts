@@ -1,7 +1,7 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isDnsToken, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import {
   assessTokenHealth,
@@ -161,7 +161,7 @@ function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Marku
   const name = findClusterName(cluster);
   const proxies = listProxies(cluster).length;
   const members =
-    proxies > 0
+    proxies > 0 || isDnsToken(cluster)
       ? describeRoles(cluster.size, proxies)
       : `${countRegistered(cluster)} of ${getWantedSize(cluster)}`;
   const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);

@@ -1,7 +1,7 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { isPermanent, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isDnsToken, isPermanent, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import {
@@ -48,7 +48,7 @@ export function renderTokenPage(
       : undefined;
   const facts = Object.entries({
     Hash: hashToken(token),
-    Kind: kind === "minted" ? "open" : kind,
+    Kind: kind === "minted" ? (isDnsToken(cluster) ? "DNS" : "open") : kind,
     Domain: domain,
     "Created with key": renderSearchLink("key", createdBy),
     "Created from": renderSearchLink("from", createdFrom),

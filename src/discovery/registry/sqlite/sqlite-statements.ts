@@ -54,6 +54,7 @@ export function prepareStatements(db: Database.Database) {
       "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, ?, ?, ?, ?, ?, NULL)",
     ),
     seal: prepare<[number | null, number]>("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
+    setSize: prepare<[number, number]>("UPDATE clusters SET size = ? WHERE created_index = ?"),
     setExpiry: prepare<[number | null, number]>("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
     setDomain: prepare<[string, number]>("UPDATE clusters SET domain_path = ? WHERE created_index = ?"),
     setRefusals: prepare<[string, number]>("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
@@ -68,7 +69,7 @@ export function prepareStatements(db: Database.Database) {
     ),
     insertMember: prepare<Values>("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
     updateMember: prepare<Values>(
-      "UPDATE members SET member_id = ?, protocol = ?, discovery_url = ?, registered_at = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
+      "UPDATE members SET value = ?, peer_urls = ?, registered_at = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
     ),
     deleteMember: prepare<[number, number]>("DELETE FROM members WHERE cluster = ? AND created_index = ?"),
     removed: prepare<[string], RemovedRow>(
@@ -105,9 +106,8 @@ export function saveMembers(
     if (previous === member) continue;
     if (previous !== undefined) {
       sql.updateMember.run(
-        member.id,
-        member.protocol,
-        member.discoveryUrl ?? null,
+        member.value,
+        JSON.stringify(member.peerUrls),
         member.registeredAt,
         member.from,
         member.answered ? 1 : 0,

@@ -407,6 +407,7 @@ export class SqliteStore {
     } else if (before.sealedIndex !== after.sealedIndex) {
       sql.seal.run(after.sealedIndex ?? null, after.createdIndex);
     }
+    if (before !== undefined && before.size !== after.size) sql.setSize.run(after.size, after.createdIndex);
     if (before !== undefined && before.expiresAt !== after.expiresAt)
       sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
     if (before !== undefined && after.domain !== undefined && before.domain !== after.domain)

@@ -11,7 +11,8 @@ import {
 } from "#wire/signed/messages.ts";
 import { isFault } from "#wire/signed/reported-health.ts";
 import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
-import type { RuleOutcome, Rules, SignedMoment } from "../cluster-rules.ts";
+import type { RuleOutcome, SignedMoment } from "../cluster-rules.ts";
+import type { Rules } from "../rule-inputs.ts";
 import { getWantedSize } from "./current-members.ts";
 import { readStoredMessage } from "./stored-messages.ts";
 

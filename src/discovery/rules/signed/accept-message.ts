@@ -26,7 +26,6 @@ import {
   createCluster,
   isCluster,
   type RuleOutcome,
-  type Rules,
   registerMember,
   rejectMissingToken,
   type SignedMoment,
@@ -39,6 +38,7 @@ import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
 import { rejectRequest } from "../rejection.ts";
 import type { RegisterRequest, SignedRequest } from "../requests.ts";
+import type { Rules } from "../rule-inputs.ts";
 import { acceptAnnouncement, dropExpired } from "./accept-announcement.ts";
 import { getWantedSize } from "./current-members.ts";
 import { getStoredDescriptor, getStoredReport, readStoredMessage } from "./stored-messages.ts";
@@ -114,7 +114,7 @@ function createSignedToken(
   const { token, size, label, domain, clientPort, srvName } = message;
   const settings = { size, label, clientPort, srvName, domain };
   const cluster: SignedTokenCluster = {
-    ...createCluster(rules, token as Token, { ...settings, caller: request.creator(), baseUrl: "" }, moment),
+    ...createCluster(rules, token as Token, { ...settings, caller: request.creator() }, moment),
     kind: "signed",
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
   };

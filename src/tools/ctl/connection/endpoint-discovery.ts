@@ -1,6 +1,6 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
-import { createTokenService } from "#client/http/token-service.ts";
+import { createTokenService, findDnsToken, type TokenService } from "#client/http/token-service.ts";
 import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { isSigned } from "#client/signed/join-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
@@ -39,18 +39,12 @@ async function discoverByToken(values: GlobalValues): Promise<readonly string[]>
     certFile: values.discoveryCert || certFile,
     keyFile: values.discoveryKey || keyFile,
   });
-  const result = await readV2({ url, http, timeoutMs });
-  if (result.type === "unavailable" && result.error !== undefined) throw result.error;
-  if (result.type !== "listing") {
-    const why =
-      "reason" in result ? result.reason : "use the discovery URL that the members were started with";
-    throw new CtlError(ExitCode.error, `no cluster found at ${url.href}: ${why}`);
-  }
+  const peerUrls = await readPeerUrls({ url, http, timeoutMs });
   const { options: tls } = openTlsFiles({ caFile, certFile, keyFile });
   const failures: string[] = [];
-  for (const peer of result.members.flatMap(({ value }) => readMemberValue(value))) {
+  for (const peerUrl of peerUrls) {
     try {
-      const { members } = await getMembers(peer.url, { tls, timeoutMs });
+      const { members } = await getMembers(peerUrl, { tls, timeoutMs });
       const urls = members.flatMap(({ clientUrls }) => clientUrls);
       if (urls.length > 0) return urls;
     } catch (error) {
@@ -59,4 +53,17 @@ async function discoverByToken(values: GlobalValues): Promise<readonly string[]>
   }
   const why = failures.join("; ") || "no member has started yet";
   throw new CtlError(ExitCode.error, `no member of ${url.href} reported its client URLs: ${why}`);
+}
+
+async function readPeerUrls(token: TokenService): Promise<readonly string[]> {
+  const result = await readV2(token);
+  if (result.type === "listing")
+    return result.members.flatMap(({ value }) => readMemberValue(value)).map(({ url }) => url);
+  if (result.type === "unavailable" && result.error !== undefined) throw result.error;
+  const dnsToken = result.type === "rejected" ? await findDnsToken(token) : undefined;
+  // This machine may not resolve the names, and the certificates may not cover the addresses, so both are tried.
+  if (dnsToken !== undefined)
+    return dnsToken.members.flatMap(({ peer_urls, published_url }) => peer_urls.concat(published_url ?? []));
+  const why = "reason" in result ? result.reason : "use the discovery URL that the members were started with";
+  throw new CtlError(ExitCode.error, `no cluster found at ${token.url.href}: ${why}`);
 }

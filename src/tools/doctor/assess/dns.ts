@@ -215,7 +215,7 @@ function assessSelf(
       error(
         "srv_without_self",
         `no SRV record matches ${name} ("cannot find local etcd member"): ${given} resolves to ${own.flatMap(listEndpoints).join(", ")}, but the records point to ${endpoints.join(", ")}`,
-        "use the same host and port in the flag and the record; if the host resolves to a loopback address, check /etc/hosts",
+        "use the same host and port in the flag and the record, and add a new member to a DNS token with `quorate token set-member`; if the host resolves to a loopback address, check /etc/hosts",
       ),
     ];
   }

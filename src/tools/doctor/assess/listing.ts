@@ -8,8 +8,7 @@ import { error, type Finding, warning } from "../finding.ts";
 
 export interface TokenListing {
   /**
-   * In lower-case hex, like the members' IDs. The IDs are unknown if the members were declared, or if the service is
-   * not quorate's.
+   * In lower-case hex, like the members' IDs. The IDs are unknown if the service is not quorate's.
    */
   readonly clusterId: string | undefined;
   readonly members: readonly ListedMember[];
@@ -71,7 +70,7 @@ function* listDifferences(
     added.delete(member);
     // etcd numbers the members that it finds in DNS until they have published their names.
     if (member.name !== old.name && !/^\d*$/.test(member.name)) yield `${label} is now named ${member.name}`;
-    // A declared member may have another name for the same address.
+    // A member that booted from DNS has another name for the same address.
     const isAlias = old.id === undefined && old.peerUrls.some((url) => answering.has(url));
     if (!isAlias && formatTcpUrls(member.peerUrls) !== formatTcpUrls(old.peerUrls))
       yield `${label} has moved from ${formatTcpUrls(old.peerUrls)} to ${formatTcpUrls(member.peerUrls)}`;

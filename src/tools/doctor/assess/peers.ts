@@ -105,7 +105,7 @@ function assessPeer(peer: PeerFacts, input: PeersInput): readonly Finding[] {
       `${label} accepts connections but does not respond as an etcd peer: ${reason}`,
       shown === undefined
         ? "check that the URL is the member's peer URL, and whether the member is still waiting for others"
-        : "check that the peer trusts your certificate (--peer-cert-file), and read its log",
+        : "check that the peer trusts your certificate (--peer-cert-file), and that the certificate has this machine's address or name; the peer's log says why it rejects one",
     ),
   ];
 }

@@ -48,7 +48,7 @@ export function* assessLostNames(peerUrls: readonly string[]): Generator<Finding
   if (hosts.length === 0) return;
   yield error(
     "peer_names_gone",
-    `the members reach each other by names that no longer resolve, because their token has expired or was deleted, or its discovery service does not answer: ${hosts.join(", ")}`,
-    `if the service is down, start it; otherwise add each name with its member's address to /etc/hosts on every member, which loses no data (${SEE_REPAIR})`,
+    `the members reach each other by names that no longer resolve, because their token has expired, was deleted or no longer lists them, or its discovery service does not answer: ${hosts.join(", ")}`,
+    `if the service is down, start it; if a DNS token lacks the member, add it with \`quorate token set-member\`; otherwise add each name with its member's address to /etc/hosts on every member, which loses no data (${SEE_REPAIR})`,
   );
 }

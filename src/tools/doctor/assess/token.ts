@@ -15,7 +15,22 @@ import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts
 import { assessTokenService, type ServiceFacts } from "./service.ts";
 import { SEE_REPAIR } from "./token-names.ts";
 
+export interface DnsTokenFacts {
+  readonly type: "dns";
+  readonly domain: string;
+  readonly members: readonly {
+    readonly name: string;
+    /** The peer URL in the SRV records. */
+    readonly url: string;
+    /** The peer URL that the owner has given. */
+    readonly listedUrl: string;
+    /** Whether this machine resolves the host of `url`. */
+    readonly isResolvable: boolean;
+  }[];
+}
+
 export type TokenFacts =
+  | DnsTokenFacts
   | { readonly type: "unreachable"; readonly reason: string; readonly obstacle?: ServiceObstacle | undefined }
   /** The settings do not name a token. */
   | { readonly type: "invalid"; readonly reason: string }
@@ -100,7 +115,7 @@ const USE_JOIN =
 const NEW_TOKEN = "create a new token (`quorate new`) and start all members with it";
 
 /**
- * Assesses an open token.
+ * Assesses an open token or a DNS token.
  * @param url Shown if the token cannot be read.
  * @param self The examined member, if any.
  */
@@ -111,6 +126,7 @@ export function assessToken(
   use: TokenUse = {},
 ): ReportSection {
   if (facts.type === "found") return assessFound(facts, self, use);
+  if (facts.type === "dns") return assessDnsToken(facts, self !== undefined || use.isForNewMachines === true);
   return tokenSection(url, explainReadFailure(facts));
 }
 
@@ -120,7 +136,17 @@ const tokenSection = (seen: string, ...findings: Finding[]): ReportSection => ({
   findings,
 });
 
-function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" }>): Finding {
+/** @param isMembersToken Whether a member's settings name the token, instead of its domain. */
+function assessDnsToken({ domain, members }: DnsTokenFacts, isMembersToken: boolean): ReportSection {
+  const names = members.map(({ name }) => name).toSorted();
+  const seen = `a permanent DNS token that lists ${plural(names.length, "member")} at ${domain}: ${names.join(", ")}`;
+  const registered = members.map(({ name, listedUrl }) => ({ name, urls: [listedUrl], role: "voter" as const }));
+  if (!isMembersToken) return { ...tokenSection(seen, ...assessSize(names.length)), registered };
+  const fix = `start every member with --discovery-srv ${domain} instead`;
+  return tokenSection(seen, error("token_needs_srv", "a member cannot register with a DNS token", fix));
+}
+
+function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" | "dns" }>): Finding {
   switch (facts.type) {
     case "unreachable":
       if (facts.obstacle !== undefined) return error("token_unreachable", ...OBSTACLES[facts.obstacle]);

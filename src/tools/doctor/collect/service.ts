@@ -4,13 +4,16 @@
  */
 
 import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
-import { requestStatus, send, type TokenService } from "#client/http/token-service.ts";
+import { findDnsToken, requestStatus, send, type TokenService } from "#client/http/token-service.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { ServiceFacts } from "../assess/service.ts";
+import type { DnsTokenFacts } from "../assess/token.ts";
+import { resolveHost } from "../dns-query.ts";
+import { getUrlHost } from "../hosts.ts";
 import { requireExpectedError } from "../node-messages.ts";
 
 /** Longer texts, such as a proxy's error page, are cut to this length. */
@@ -48,7 +51,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       expiresAt: status?.expires_at,
       founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
       refusals: status === undefined ? [] : listOpenRefusals(status),
-      // A declared member that has not started yet has no `from`, and its ID is provisional.
+      // A member without `from` has not registered.
       otherSpelling: members
         .filter(({ from, id, peer_urls }) => from && id !== formatId(computeMemberId(peer_urls, spelling)))
         .map(({ name }) => name),
@@ -58,6 +61,19 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
     if (!(failure instanceof UnreachableError)) throw failure;
     return { healthUrl, state: "unknown", reason: failure.message, refusals: [], otherSpelling: [] };
   }
+}
+
+/** Reads a DNS token, and looks up its members. Returns undefined for any other token. */
+export async function queryDnsToken(token: TokenService): Promise<DnsTokenFacts | undefined> {
+  const status = await findDnsToken(token).catch(requireExpectedError);
+  if (status === undefined || status instanceof Error) return undefined;
+  const members = status.members.map(
+    async ({ name, peer_urls: [listedUrl = ""], published_url: url = listedUrl }) => {
+      const addresses = await resolveHost(getUrlHost(url));
+      return { name, url, listedUrl, isResolvable: addresses.length > 0 };
+    },
+  );
+  return { type: "dns", domain: status.domain ?? "DOMAIN", members: await Promise.all(members) };
 }
 
 /**

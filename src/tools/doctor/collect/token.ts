@@ -21,10 +21,10 @@ import type { SignedFacts } from "../assess/signed-token.ts";
 import type { ServiceObstacle, TokenFacts } from "../assess/token.ts";
 import { requireExpectedError } from "../node-messages.ts";
 import { withPort } from "./outside.ts";
-import { queryServiceFacts } from "./service.ts";
+import { queryDnsToken, queryServiceFacts } from "./service.ts";
 
 /**
- * Reads an open or signed token by its URL.
+ * Reads a token by its URL.
  * @param proxy The value of `--discovery-proxy`.
  * @param environment Supplies the proxy variables. The default is doctor's own environment.
  */
@@ -55,6 +55,7 @@ export async function queryToken(
     const values = response.members.map(({ value }) => value);
     return { type: "found", size: response.size, values, service: await queryServiceFacts(token, tokenUrl) };
   }
+  if (response.type === "rejected") return (await queryDnsToken(token)) ?? classifyV2Failure(response);
   if (response.type !== "unavailable") return classifyV2Failure(response);
   const obstacle = response.error && (await findTlsObstacle(token.url, tls, timeoutMs));
   return { type: "unreachable", reason: response.reason, obstacle };
@@ -96,10 +97,15 @@ async function queryV3Service(
   config: DiscoveryV3Config,
   timeoutMs: number,
 ): Promise<ServiceFacts | undefined> {
+  const service = toHttpService(config, timeoutMs);
+  return service && (await queryServiceFacts(service, config.token));
+}
+
+function toHttpService(config: DiscoveryV3Config, timeoutMs: number): TokenService | undefined {
   const [url] = listTokenHttpUrls(config);
   // Bypass any proxy, to find out whether the proxy is the only problem.
   const http = HttpClient.fromFiles(config, { environment: {} });
-  return url && (await queryServiceFacts({ url, http, timeoutMs }, config.token));
+  return url && { url, http, timeoutMs };
 }
 
 async function classifyRpcFailure(
@@ -108,6 +114,9 @@ async function classifyRpcFailure(
   timeoutMs: number,
 ): Promise<TokenFacts> {
   if (code === Code.notFound) return { type: "unknown" };
+  const service = code === Code.failedPrecondition ? toHttpService(config, timeoutMs) : undefined;
+  const dnsToken = service && (await queryDnsToken(service));
+  if (dnsToken !== undefined) return dnsToken;
   if (code === Code.unimplemented) return { type: "foreign", reason };
   if (code !== Code.unavailable && code !== Code.deadlineExceeded) return { type: "refused", reason };
   const [url] = listTokenHttpUrls(config);

@@ -1,7 +1,7 @@
 /** IXFR over a simulated etcd, whose history is compacted or restored. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPrimary, StrictSecondary } from "#test/discovery/dns/support/strict-secondary.ts";
-import { BASE_URL, HOUR_MS } from "#test/discovery/support/make.ts";
+import { HOUR_MS } from "#test/discovery/support/make.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 
 /** Returns a test body that runs in simulated time, with a secondary that has the zone and one token. */
@@ -33,7 +33,7 @@ function withSecondary(
 }
 
 async function createTokens({ discovery }: FrontEnd, count: number): Promise<void> {
-  for (let n = 0; n < count; n++) await discovery.create({ size: 3, baseUrl: BASE_URL });
+  for (let n = 0; n < count; n++) await discovery.create({ size: 3 });
 }
 
 test(

@@ -6,14 +6,7 @@ import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { getErrorCode } from "#lib/errors.ts";
-import {
-  BASE_URL,
-  buildLongValue,
-  HOUR_MS,
-  listClusters,
-  newCluster,
-  request,
-} from "#test/discovery/support/make.ts";
+import { buildLongValue, HOUR_MS, listClusters, newCluster, request } from "#test/discovery/support/make.ts";
 import { getTokenDomain, getTokenLabel } from "#test/discovery/support/token-label.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
@@ -41,7 +34,7 @@ function inSimulatedTime(
 }
 
 async function create({ discovery }: FrontEnd, size = 3): Promise<Token> {
-  return (await discovery.create({ size, baseUrl: BASE_URL })).token;
+  return (await discovery.create({ size })).token;
 }
 
 function join({ discovery }: FrontEnd, token: Token, n: number) {
@@ -128,7 +121,7 @@ describe("batching for etcd", () => {
   test(
     "accepts only one of two concurrent claims of a domain",
     inSimulatedTime(async ({ discovery }) => {
-      const claim = () => getOutcome(discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" }));
+      const claim = () => getOutcome(discovery.create({ size: 1, domain: "example.com" }));
       expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
     }),
   );
@@ -159,7 +152,7 @@ describe("when the etcd store fails,", () => {
   test(
     "complete tokens and DNS answers are served from the cache for a bounded time",
     inSimulatedTime(async (a, b, { time }) => {
-      const { token } = await a.discovery.create({ size: 1, baseUrl: BASE_URL, domain: "example.com" });
+      const { token } = await a.discovery.create({ size: 1, domain: "example.com" });
       const incomplete = await create(a);
       await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
       await createSrvCounter(b)("example.com");
@@ -209,12 +202,12 @@ describe("when the etcd store fails,", () => {
     }),
   );
 
-  test.for([{ domain: "example.com" }, { declared: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] }])(
+  test.for([{ domain: "example.com" }, { members: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] }])(
     "a permanent token with %j is deleted again if its creator never learned its URL",
     (settings) =>
       inSimulatedTime(async (a, b, { time }) => {
         planWrites(a, { failsMs: 3000 });
-        const creation = a.discovery.create({ size: 1, baseUrl: BASE_URL, ...settings });
+        const creation = a.discovery.create({ size: 1, ...settings });
         expect(await getOutcome(creation)).toBe("registry_uncertain");
         expect(await listClusters(b.discovery)).toHaveLength(1);
         planWrites(a, {});

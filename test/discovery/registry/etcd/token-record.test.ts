@@ -47,7 +47,7 @@ test("a record with a random value in any field is either rejected or safe to us
   fc.assert(property, { numRuns: 1000 });
 });
 
-test("an older release's token with declared members survives its expiry, and its other tokens do not", async () => {
+test("an older release's token with listed members survives its expiry, and its other tokens do not", async () => {
   const site = new Deployment();
   onTestFinished(() => site.stop());
   const { time, etcd } = site;
@@ -61,12 +61,12 @@ test("an older release's token with declared members survives its expiry, and it
     etcd.txn({ compare: [], success: LAYOUT.buildOperations(token, undefined, old) });
     return token;
   };
-  const declared = store("a", createdAt);
+  const listed = store("a", createdAt);
   const registered = store("b", createdAt + 1);
   const { discovery } = await time.run(site.start());
   await time.pass(2000);
   await time.run(discovery.collectExpired());
-  expect(await time.run(discovery.find(declared))).toMatchObject({ cluster: { expiresAt: undefined } });
+  expect(await time.run(discovery.find(listed))).toMatchObject({ cluster: { expiresAt: undefined } });
   expect(await time.run(discovery.find(registered))).toMatchObject({ type: "gone" });
   expect(etcd.range(prefixSpan(`${LAYOUT.prefix}expire/`)).count).toBe(0);
 });

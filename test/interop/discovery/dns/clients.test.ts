@@ -103,15 +103,15 @@ describe("dig", () => {
 
   test("prints the SRV example of etcd's documentation", async () => {
     expect(lines(await setting.ask("+noall", "+answer", "SRV", SRV))).toEqual([
-      "_etcd-server._tcp.example.com. 300 IN SRV 0 0 2380 infra0.example.com.",
-      "_etcd-server._tcp.example.com. 300 IN SRV 0 0 2380 infra1.example.com.",
-      "_etcd-server._tcp.example.com. 300 IN SRV 0 0 2380 infra2.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra0.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra1.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra2.example.com.",
     ]);
     expect(lines(await setting.ask("+noall", "+answer", "infra0.example.com"))).toEqual([
-      "infra0.example.com. 300 IN A 10.0.1.10",
+      "infra0.example.com. 30 IN A 10.0.1.10",
     ]);
     expect(lines(await setting.ask("+noall", "+additional", "SRV", SRV)).toSorted()).toEqual(
-      [0, 1, 2].map((i) => `infra${i}.example.com. 300 IN A 10.0.1.${10 + i}`),
+      [0, 1, 2].map((i) => `infra${i}.example.com. 30 IN A 10.0.1.${10 + i}`),
     );
   });
 
@@ -189,7 +189,7 @@ describe("dig", () => {
       "infra1.example.com",
       "infra2.example.com",
     );
-    expect(lines(output)).toEqual([0, 1, 2].map((i) => `infra${i}.example.com. 300 IN A 10.0.1.${10 + i}`));
+    expect(lines(output)).toEqual([0, 1, 2].map((i) => `infra${i}.example.com. 30 IN A 10.0.1.${10 + i}`));
   });
 });
 
@@ -197,7 +197,7 @@ test("dig gets answers over IPv6, with UDP and TCP", async (context) => {
   const setting = await setUp(context, dig, "[::1]");
   for (const transport of ["+notcp", "+tcp"]) {
     const output = await setting.ask("-6", transport, "+noall", "+answer", "infra0.example.com");
-    expect(lines(output)).toEqual(["infra0.example.com. 300 IN A 10.0.1.10"]);
+    expect(lines(output)).toEqual(["infra0.example.com. 30 IN A 10.0.1.10"]);
   }
 });
 

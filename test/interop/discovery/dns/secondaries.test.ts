@@ -1,4 +1,4 @@
-/** Real secondaries transfer our zones, and pick up a registration after a NOTIFY. */
+/** Real secondaries transfer our zones, and pick up a registration or an edit after a NOTIFY. */
 import { describe, expect, test, vi } from "vitest";
 import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
@@ -49,7 +49,7 @@ async function register(service: Quorate, discovery: string, i: number): Promise
 describe.each([knot, bind])("$program as a secondary", (kind) => {
   const needed: Found<readonly [string, string]> = requireBoth(findProgram(kind.program), dig);
 
-  test("transfers both zones, and follows registrations, also after a restart of the primary", async (context) => {
+  test("transfers both zones, and follows registrations and edits, also after a restart of the primary", async (context) => {
     const [lab, [binary, digBinary]] = openLab(context, needed);
     const port = await getFreePort();
     const service = await Quorate.start(lab, {
@@ -57,7 +57,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       flags: ["--dns-secondary", `127.0.0.1:${port}`, "--dns-allow-domain", DOMAIN, "--dns-caa=none"],
     });
     const members = [0, 1, 2].map((i) => `member=infra${i}=http://10.0.1.${10 + i}:2380`).join("&");
-    await service.newToken(`size=3&domain=${DOMAIN}&srv-name=Blue&${members}`);
+    const listed = await service.newToken(`size=3&domain=${DOMAIN}&srv-name=Blue&${members}`);
     const discovery = await service.newToken("size=2");
     const domain = await service.fetchDomain(discovery);
     const srv = `_etcd-server._tcp.${domain}`;
@@ -100,6 +100,20 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     const beforeSecond = secondary.program.mark();
     await register(service, discovery, 1);
     await catchUp(TOKENS, beforeSecond);
+
+    const beforeEdits = secondary.program.mark();
+    const edit = (method: string, path: string): Promise<string> =>
+      service.curl("--fail-with-body", "-X", method, `${listed}/members/${path}`);
+    await edit("PUT", "infra3?url=http://10.0.1.13:2380");
+    await edit("PUT", "infra0?url=http://10.0.1.20:2380");
+    await edit("DELETE", "infra1");
+    await Promise.all([catchUp(TOKENS, beforeEdits), catchUp(DOMAIN, beforeEdits)]);
+    expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
+      [0, 2, 3].map((i) => `0 0 2380 infra${i}.${DOMAIN}.`),
+    );
+    const addresses = [0, 1, 3].map((i) => queryDns(lab, digBinary, at, "A", `infra${i}.${DOMAIN}`));
+    expect(await Promise.all(addresses)).toEqual([["10.0.1.20"], [], ["10.0.1.13"]]);
+
     expect(secondary.program.output.slice(beforeFirst)).not.toMatch(kind.receivedWholeZone);
     const answers = await queryDns(lab, digBinary, at, "SRV", srv);
     expect(answers).toHaveLength(2);

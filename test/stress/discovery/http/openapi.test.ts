@@ -90,7 +90,17 @@ async function open(options: HarnessOptions = {}) {
 
 test("every described operation succeeds as described, and reads exactly its described parameters", async () => {
   const { send, paths, succeeded, read, clock } = await open();
-  await send(200, "GET /new?size=2&member=a=http://10.0.0.9:2380&domain=a.example.com");
+  const dnsUrl = await send(200, "GET /new?member=a=http://10.0.0.9:2380&domain=a.example.com");
+  const listed = { token: dnsUrl.slice(-32), name: "b" };
+  await send(201, "PUT /{token}/members/{name}?url=http://10.0.0.8:2380", listed);
+  for (const change of ["moved", "unchanged"]) {
+    const body = form({ url: "http://10.0.0.7:2380" });
+    expect(JSON.parse(await send(200, "PUT /{token}/members/{name}", listed, { body }))).toMatchObject({
+      change,
+    });
+  }
+  for (const line of ["GET /{token}?status", "GET /admin/tokens/{token}", "DELETE /{token}/members/{name}"])
+    await send(200, line, listed);
   await send(200, "PUT /new", {}, { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } });
   const token = (await send(200, "POST /new", {}, { body: form({ size: "2", label: "a" }) })).slice(-32);
   const values = { token, path: "discovery/mine", member: "1a" };
@@ -193,10 +203,40 @@ test("rejected requests get the described errors", async () => {
   expect(await send(403, "GET /{token}", { token: key.token })).toContain("quorate join");
 });
 
+test("rejected requests for a DNS token get the described errors", async () => {
+  const { send } = await open();
+  const token = (await send(200, "GET /new?member=a=http://10.0.0.1:2380")).slice(-32);
+  const openToken = (await send(200, "GET /new")).slice(-32);
+  const values = { token, name: "b", member: "1" };
+  const put = "PUT /{token}/members/{name}";
+  const remove = "DELETE /{token}/members/{name}";
+  for (const query of ["", "url=nonsense", "url=a&url=b", "url=http://10.0.0.1:2380"])
+    await send(400, `${put}?${query}`, values);
+  await send(413, put, values, { body: form({ url: "x".repeat(70_000) }) });
+  await send(404, remove, values);
+  expect(await send(400, remove, { token, name: "a" })).toContain("is the last one");
+  for (const line of [
+    "GET /{token}",
+    "GET /{token}/_config/size",
+    "PUT /{token}/{member}?value=a=http://a:1",
+  ])
+    await send(403, line, values);
+  const edits = [`${put}?url=http://10.0.0.2:2380`, remove];
+  for (const line of edits) {
+    await send(401, line, values, { headers: toBearerHeader("wrong") });
+    await send(403, line, { ...values, token: openToken });
+    await send(404, line, { ...values, token: "0".repeat(32) });
+  }
+  await send(200, "DELETE /{token}", values);
+  for (const line of edits) await send(404, line, values);
+});
+
 test("a limited or stopping service sends the described errors", async () => {
   const { send, discovery, clock } = await open({ rateLimit: 1 });
   const values = { token: (await send(200, "GET /new")).slice(-32), path: "discovery/a", member: "1" };
   await send(429, "GET /new");
+  for (const method of ["PUT", "DELETE"])
+    await send(429, `${method} /{token}/members/{name}?url=http://a:1`, { ...values, name: "a" });
   await send(429, "PUT /v2/keys/{path}/_config/size?value=3", values);
   clock.now += 60_000;
   await discovery.close();

@@ -9,7 +9,7 @@ import { sumBytes } from "#discovery/service/storage-limit.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { fakeConnection, form, openHarness } from "#test/discovery/http/harness.ts";
-import { BASE_URL, buildLongValue, HOUR_MS, NOW, request } from "#test/discovery/support/make.ts";
+import { buildLongValue, HOUR_MS, NOW, request } from "#test/discovery/support/make.ts";
 import { DAY_MS, descriptor, report } from "#test/discovery/support/signed-messages.ts";
 import { createTemporaryFolder } from "#test/discovery/support/temporary-folder.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
@@ -31,7 +31,7 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
   const discovery = await createDiscovery({ ...settings, ...options });
   onTestFinished(() => discovery.close());
   const create = (from: string, size = 3, keyName?: string) =>
-    discovery.create({ size, baseUrl: BASE_URL, caller: { from, keyName } });
+    discovery.create({ size, caller: { from, keyName } });
   const send = (key: TokenKey, message: Unsigned, from: string) =>
     discovery.accept(key.token as Token, {
       ...verifyMessage(key.token, key.sign(message)),
@@ -60,7 +60,7 @@ test("eviction takes the oldest tokens of the heaviest networks, and logs one li
   const heavy = "198.51.0.1";
   const small = await create(HONEST);
   const keyed = await create(heavy, 3, "ops");
-  const legacy = await Promise.all([1, 2].map(() => discovery.create({ size: 70, baseUrl: BASE_URL })));
+  const legacy = await Promise.all([1, 2].map(() => discovery.create({ size: 70 })));
   const key = new TokenKey();
   await send(key, report(NOW, 1), heavy);
   // An attacker's proxies make this token's network the largest, but not the heaviest.

@@ -1,12 +1,20 @@
 /** Hostile clients repeat each kind of request that writes, until the service rejects it. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { isDnsToken } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { sumBytes } from "#discovery/service/storage-limit.ts";
 import { getErrorCode } from "#lib/errors.ts";
-import { BASE_URL, buildLongValue, getNodeId, HOUR_MS, NOW, request } from "#test/discovery/support/make.ts";
+import {
+  buildLongValue,
+  getNodeId,
+  HOUR_MS,
+  listClusters,
+  NOW,
+  request,
+} from "#test/discovery/support/make.ts";
 import {
   announcement,
   descriptor,
@@ -31,10 +39,12 @@ const caller = { from };
 
 const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCode);
 
-function create(discovery: Discovery, address: string, bytes = 0) {
-  const declared =
-    bytes === 0 ? [] : [{ name: "a", peerUrl: `http://[fe80::1%25${"a".repeat(bytes / 2)}]:2380` }];
-  return discovery.create({ size: 3, baseUrl: BASE_URL, caller: { from: address }, declared });
+const getLongUrl = (n: number): string => `http://m${n}.${`${"h".repeat(58)}.`.repeat(4)}test:2380`;
+
+/** @param listed The number of members of a DNS token, each of which takes about 600 bytes. 0 creates an open token. */
+function create(discovery: Discovery, address: string, listed = 0) {
+  const members = Array.from({ length: listed }, (_, n) => ({ name: `m${n}`, peerUrl: getLongUrl(n) }));
+  return discovery.create({ size: listed || 3, caller: { from: address }, members });
 }
 
 function send(discovery: Discovery, key: TokenKey, message: Unsigned, address = from) {
@@ -51,7 +61,7 @@ async function fill(discovery: Discovery, ...addresses: readonly string[]): Prom
   for (const size of [15, 1])
     await Promise.all(
       addresses.map(async (address) => {
-        const wanted = { size, baseUrl: BASE_URL, caller: { from: address } };
+        const wanted = { size, caller: { from: address } };
         while ((await getOutcome(discovery.create(wanted))) === "ok");
       }),
     );
@@ -72,7 +82,7 @@ test.each([
   ["an IPv6 /48", (n: number) => `2001:db8:1:${n}::1`, "2001:db8:2::1"],
 ])("the addresses of %s share one limit, until they delete a token", async (_, getAddress, far) => {
   const { discovery, usage } = await open();
-  const first = await discovery.create({ size: 15, baseUrl: BASE_URL, caller: { from: getAddress(1) } });
+  const first = await discovery.create({ size: 15, caller: { from: getAddress(1) } });
   await fill(discovery, ...[1, 2, 3].map(getAddress));
   expect(sumBytes(usage.sums.total) / (4 * MIB)).toSatisfy((part: number) => part > 0.05 && part < 0.07);
   await expect(create(discovery, getAddress(9))).rejects.toMatchObject({
@@ -124,7 +134,7 @@ test("tokens that were created empty cannot be filled beyond the limit", async (
   const { discovery, usage } = await open({ storageBytesMax: MIB });
   const created = [];
   for (let n = 0; n < 40; n++)
-    created.push(await discovery.create({ size: 9, baseUrl: BASE_URL, caller: { from: `198.51.${n}.1` } }));
+    created.push(await discovery.create({ size: 9, caller: { from: `198.51.${n}.1` } }));
   for (const { token: each } of created)
     for (const n of [1, 2, 3])
       await getOutcome(discovery.register(request(n, { token: each, value: buildLongValue(n) })));
@@ -178,8 +188,8 @@ test("a front end says that it is still counting, and meanwhile limits new token
   expect(
     await new ServiceMetrics(discovery).registry.getSingleMetricAsString("quorate_registry_counting"),
   ).toMatch(/ 1$/);
-  await time.run(create(discovery, "192.0.2.1", 10));
-  expect(await time.run(getOutcome(create(discovery, "192.0.2.1", 10)))).toBe("permanent_limit");
+  await time.run(create(discovery, "192.0.2.1", 1));
+  expect(await time.run(getOutcome(create(discovery, "192.0.2.1", 1)))).toBe("permanent_limit");
   await time.pass(15_000);
   const { counting, networks } = discovery.storage.describe(9);
   expect([counting, networks.length]).toEqual([undefined, 2]);
@@ -212,7 +222,11 @@ type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
 
 const KEY = new TokenKey();
 const ATTACKS: Readonly<Record<string, Attack>> = {
-  "declared members": (discovery) => create(discovery, from, 16_000),
+  "DNS tokens": (discovery) => create(discovery, from, 25),
+  "edits of a DNS token": async (discovery, n) => {
+    const listed = (await listClusters(discovery)).find(isDnsToken) ?? (await create(discovery, from, 9));
+    await discovery.editMember(listed.token, { name: "m0", peerUrl: getLongUrl(100 + n) }, caller);
+  },
   "custom tokens and deletions": async (discovery) => {
     const long = "é".repeat(500) as Token;
     await discovery.createCustom(long, 3, { caller });

@@ -22,7 +22,7 @@ const SESSION = {
 };
 const TOKENS = 300;
 const NO_TOKEN = "0".repeat(32);
-const DECLARED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).join("&");
+const LISTED = [1, 2, 3].map((at) => `member=m${at}=http://m${at}.test:2380`).join("&");
 
 const ROUTES: HttpTable = [
   ["GET /new?size=3"],
@@ -31,7 +31,7 @@ const ROUTES: HttpTable = [
     "POST /new",
     { variant: "idempotent", headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } },
   ],
-  ["POST /new", { body: `size=3&label=flood&${DECLARED}` }],
+  ["POST /new", { body: `size=3&label=flood&${LISTED}` }],
   ["POST /new", { variant: "invalid escapes", body: "%ff&".repeat(16_000), rejection: 400 }],
   ["GET /new", PAGE],
   ["GET /health"],
@@ -82,6 +82,10 @@ const ROUTES: HttpTable = [
   // A token has room for a limited number of members.
   ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", rejection: 403 }],
   ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
+  ["GET /{listed}", PAGE],
+  ["PUT /{listed}/members/m1", { ...ADMIN, body: "url=http://a{n}.test:2380" }],
+  ["POST /{listed}/members", { body: `key=${ADMIN_KEY}&name=m2&url=http://b{n}.test:2380` }],
+  ["DELETE /{listed}/members/none", { ...ADMIN, rejection: 404 }],
   ["DELETE /{token}/fff", { rejection: 404 }],
   [`DELETE /${NO_TOKEN}`, { rejection: 404 }],
 ];
@@ -181,10 +185,10 @@ function dnsFlood(protocol: "udp" | "tcp", type: string): Flood {
   return { target: "filled-service", protocol, route: type, request, rejection };
 }
 
-/** Creates many small tokens, a large one, a signed one, and empty ones for registrations. */
+/** Creates many small tokens, a large one, a signed one, one to edit, and empty ones for registrations. */
 export async function fillService({ port }: Victim, maxSize: number): Promise<Facts> {
   for (let at = 0; at < TOKENS; at += 20)
-    await Promise.all(Array.from({ length: 20 }, () => createToken(port, 3, `&${DECLARED}`)));
+    await Promise.all(Array.from({ length: 20 }, () => createToken(port, 3, `&${LISTED}`)));
   const token = await createLargeToken(port);
   const key = new TokenKey();
   const time = Date.now();
@@ -199,6 +203,7 @@ export async function fillService({ port }: Victim, maxSize: number): Promise<Fa
     zone: domain.slice(domain.indexOf(".") + 1),
     signed: key.token,
     descriptor,
+    listed: await createToken(port, 3, `&${LISTED}`),
     open: await createToken(port, 3),
     forHttp: await createToken(port, maxSize),
     forGrpc: await createToken(port, maxSize),

@@ -77,8 +77,23 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
   await unfold(page);
   await take("service-late");
 
-  const declared = [1, 2, 3, 4, 5, 6, 7].map((at) => `member=infra${at}=http://10.0.1.1${at}:2380`).join("&");
-  await show("service-dns", await create(`size=7&domain=example.com&${declared}`));
+  const listed = [1, 2, 3, 4, 5, 6, 7].map((at) => `member=infra${at}=http://10.0.1.1${at}:2380`).join("&");
+  await show("service-dns", await create(`size=7&domain=example.com&${listed}`));
+  const form = page.locator("#edit form:visible");
+  await page.getByRole("radio", { name: "Remove" }).check();
+  await take("service-dns-remove");
+  await form.getByRole("combobox").selectOption("infra7");
+  await form.getByRole("button").click();
+  await page.getByRole("heading", { name: "Member infra7 removed" }).waitFor();
+  await take("service-dns-edited");
+  await page.getByRole("link", { name: "Back to the token" }).click();
+  await page.getByRole("radio", { name: "Move", exact: true }).check();
+  await take("service-dns-move");
+  await form.getByRole("combobox").selectOption("infra1");
+  await form.getByLabel("Peer URL").fill("http://10.0.1.12:2380");
+  await form.getByRole("button").click();
+  await page.getByRole("heading", { name: "The edit failed" }).waitFor();
+  await take("service-dns-edit-failed");
   await show("service-gone", `${service.url}/${"0".repeat(32)}`);
   await show("service-404", `${service.url}/no/such/page`);
 

@@ -24,18 +24,18 @@ import { getFreePort } from "#test/support/ports.ts";
 
 const ALL = requireBoth(requireBoth(etcd34, etcd35), pinQuorateTo("3.4"));
 
-/** Declares members at 127.0.0.1, which the service publishes as `mN.a.test`. */
-async function declare(lab: Lab, scheme: "http" | "https", size: number) {
+/** Lists members at 127.0.0.1, which the service publishes as `mN.a.test`. */
+async function createDnsToken(lab: Lab, scheme: "http" | "https", size: number) {
   const service = await Quorate.start(lab, { flags: ["--dns-allow-domain=a.test"] });
   const ports = await Promise.all(Array.from({ length: size }, () => getFreePort()));
-  const declared = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
+  const listed = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
   const domain = await service.fetchDomain(
-    await service.newToken(`size=${size}&domain=a.test&${declared.join("&")}`),
+    await service.newToken(`size=${size}&domain=a.test&${listed.join("&")}`),
   );
   const nameServer = `--name-server=${service.dns}`;
   /**
    * Starts a member.
-   * @param at The member's number. A member that was not declared gets a new port.
+   * @param at The member's number. A member that was not listed gets a new port.
    */
   const start = async (kind: EtcdBinaries, at: number, more: readonly string[] = []): Promise<Member> => {
     const command =
@@ -65,7 +65,7 @@ test.concurrent.for(["http", "https"] as const)(
   "etcd 3.4, etcd 3.5 and a node form one cluster from %s records, and restart without the name server",
   async (scheme, context) => {
     const [lab, [[older, newer], node]] = openLab(context, ALL);
-    const { service, start } = await declare(lab, scheme, 3);
+    const { service, start } = await createDnsToken(lab, scheme, 3);
     const tls = scheme === "https" ? await peerTls(lab, "IP:127.0.0.1") : [];
     const startAll = (): Promise<Member[]> =>
       Promise.all([older, newer, node].map((kind, at) => start(kind, at, tls)));
@@ -93,7 +93,7 @@ test.concurrent.for(["http", "https"] as const)(
 
 test("if certificates have only host names, join fails, but nodes work even after the name server stops", async (context) => {
   const [lab, [[, etcd], node]] = openLab(context, ALL);
-  const { service, start } = await declare(lab, "https", 2);
+  const { service, start } = await createDnsToken(lab, "https", 2);
   const tls = await peerTls(lab, "DNS:m0.a.test", "DNS:m1.a.test");
   const { program: rejected } = await start(etcd, 0, tls);
   expect(await rejected.waitForExit()).toMatchObject({ code: 1 });

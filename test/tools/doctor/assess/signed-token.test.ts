@@ -79,7 +79,7 @@ const signed = (member: object, size = 1): TokenListing => ({
   size,
   members: [{ ...A, id: "1", ...member }],
 });
-const declared = (name: string, url: string): TokenListing => ({
+const listed = (name: string, url: string): TokenListing => ({
   clusterId: undefined,
   members: [{ name, peerUrls: [url] }],
 });
@@ -99,9 +99,9 @@ test.for<[string, TokenListing, RegExp]>([
   ],
   ["more voters than the size", signed({}, 0), /^token_surplus /],
   ["an open token's other cluster", { clusterId: "d", members: [] }, /^token_other_cluster /],
-  ["a moved member without an ID", declared("a", "http://old:1"), /a has moved/],
-  ["a renamed member without an ID", declared("old", "http://a:1"), /old is now named a$/],
-  ["nothing for another name of a member's address", declared("a", "http://alias:1"), /^$/],
+  ["a moved member without an ID", listed("a", "http://old:1"), /a has moved/],
+  ["a renamed member without an ID", listed("old", "http://a:1"), /old is now named a$/],
+  ["nothing for another name of a member's address", listed("a", "http://alias:1"), /^$/],
 ])("comparing a token with its cluster shows %s", ([, listing, expected]) => {
   const cluster = { clusterId: 0xcn, members: [{ ...A, id: 1n }] };
   const findings = [...assessListing(listing, cluster, new Set(["http://a:1", "http://alias:1"]))];

@@ -62,9 +62,9 @@ test("the form creates a token and redirects to its page, or shows the error", a
 
   // Browsers send a multi-line field and an empty field like this.
   const member = "infra0=http://10.0.1.10:2380\r\ninfra1=http://10.0.1.11:2380\r\n";
-  const declared = await send({ size: "2", domain: "a.example.com", member });
-  const page = await app.request(`/${declared.headers.get("location")}`, { headers: BROWSER });
-  expect(await page.text()).toContain("<h1>Ready: 2 of 2 members declared</h1>");
+  const listed = await send({ size: "2", domain: "a.example.com", member });
+  const page = await app.request(`/${listed.headers.get("location")}`, { headers: BROWSER });
+  expect(await page.text()).toContain("<h1>2 members listed in DNS</h1>");
   expect((await send({ size: "2", domain: "b.example.com", member: "" })).status).toBe(303);
 
   const rejected = await send({ size: "2", domain: "else.test", member: "" });

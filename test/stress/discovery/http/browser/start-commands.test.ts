@@ -12,6 +12,7 @@ import {
 } from "#discovery/http/browser/start-commands.ts";
 import type { MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
 import { BASE_URL, newCluster, request, TOKEN, withRegistrations } from "#test/discovery/support/make.ts";
+import { withOldFounders } from "#test/discovery/support/old-tokens.ts";
 
 const context = {
   defaultClientPort: 2379,
@@ -39,7 +40,7 @@ const localText = (cluster: TokenCluster, method = "This machine"): string =>
 const programs = (cluster: TokenCluster): string[] =>
   startCommands(cluster, context).map(({ program }) => program);
 
-test("without declared members, one start command fits every machine", () => {
+test("for an open token, one start command fits every machine", () => {
   expect(startCommands(newCluster(3), context)[1]).toEqual({
     program: "etcd 3.6 and newer",
     commands: [
@@ -80,20 +81,15 @@ test("the commands use https and certificates if a registered member uses https"
   expect(text).toContain("--peer-client-cert-auth --peer-trusted-ca-file ca.pem");
 });
 
-test("each declared member has its own command, which uses its DNS name for SRV discovery", () => {
-  const declared = [
+test("each member of a DNS token has its own command, which uses its DNS name for SRV discovery", () => {
+  const members = [
     { name: "a", peerUrl: "http://a.test:2380" },
     { name: "b", peerUrl: "http://[fd00::2]:7001" },
   ];
-  const cluster = newCluster(2, { declared, domain: "e.example.com" });
-  const records = [
-    { name: "b.other.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
-    { name: "b.e.example.com", type: "AAAA", ttl: 1, data: ["fd00::2"] },
-  ] as const;
-  const withDns = { ...context, records, domain: "e.example.com" };
-  const [byDns] = startCommands(cluster, withDns, "DNS SRV");
-  const [byUrl] = startCommands(cluster, withDns);
-  expect(listStartMethods(cluster, withDns)[0]?.label).toBe("DNS SRV");
+  const cluster = newCluster(2, { members, domain: "e.example.com" });
+  const withDns = { ...context, domain: "e.example.com" };
+  const [byDns, byNode] = startCommands(cluster, withDns, "DNS SRV");
+  expect(listStartMethods(cluster, withDns).map(({ label }) => label)).toEqual(["DNS SRV"]);
   expect(byDns?.note).toContain("3.4 finds only");
   expect(byDns?.commands.map(({ text }) => text)).toEqual([
     String.raw`etcd --name a \
@@ -109,15 +105,16 @@ test("each declared member has its own command, which uses its DNS name for SRV 
   --advertise-client-urls http://b.e.example.com:2379 \
   --listen-client-urls 'http://[fd00::2]:2379,http://127.0.0.1:2379'`,
   ]);
-  expect(byUrl?.commands[1]?.text).toContain(`--discovery ${BASE_URL}/${TOKEN}`);
-  expect(byUrl?.commands[1]?.text).toContain("--initial-advertise-peer-urls 'http://[fd00::2]:7001'");
+  expect(byNode?.commands[1]?.text).toContain("--discovery-srv e.example.com");
+  expect(byNode?.commands[1]?.text).toContain("--initial-advertise-peer-urls 'http://[fd00::2]:7001'");
 });
 
 test("member names and discovery URLs are shell-quoted in the commands", () => {
-  const declared = [{ name: "it's $(reboot)", peerUrl: "http://10.0.0.1:2380" }];
+  const members = [{ name: "it's $(reboot)", peerUrl: "http://10.0.0.1:2380" }];
   const discoveryUrl = `${BASE_URL}/v2/keys/discovery/$(reboot)`;
-  const [offer] = startCommands(newCluster(3, { declared }), { ...context, discoveryUrl });
-  expect(offer?.commands[0]?.text).toContain(String.raw`etcd --name 'it'\''s $(reboot)' `);
+  const [offer] = startCommands(newCluster(3), { ...context, discoveryUrl });
+  const [byDns] = startCommands(withOldFounders(newCluster(1), members), local, "DNS SRV");
+  expect(byDns?.commands[0]?.text).toContain(String.raw`etcd --name 'it'\''s $(reboot)' `);
   expect(offer?.commands[0]?.text).toContain(`--discovery '${discoveryUrl}' `);
 });
 
@@ -184,12 +181,12 @@ test("the commands for this machine start only the missing members, on the ports
   expect(localText(newCluster(3), "DNS SRV")).not.toContain(all[0]?.[1]);
 });
 
-test("members that are declared on neighbouring ports get client ports that are free", () => {
-  const declared = [2380, 2381, 2382].map((port) => ({
+test("members that are listed on neighbouring ports get client ports that are free", () => {
+  const members = [2380, 2381, 2382].map((port) => ({
     name: `m${port}`,
     peerUrl: `http://localhost:${port}`,
   }));
-  const text = localText(newCluster(3, { declared }), "DNS SRV");
+  const text = localText(newCluster(3, { members }), "DNS SRV");
   expect(new Set(text.match(/localhost:\d+/g)).size).toBe(6);
   expect(text).toMatch(/--discovery-srv d\.test \\\n +--name-server 127\.0\.0\.1:8053 /);
 });
@@ -204,20 +201,27 @@ test.each([
   expect(chooseNameServer({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
 });
 
-test("a shell passes any declared name and any discovery URL to the program unchanged", () => {
+test("a shell passes any name from version 0.5 and any discovery URL to the program unchanged", () => {
   const unit = constantFrom(..."a'\"\\$(){}`;&|<>*?~!# ".split(""), "$(echo x)", "../");
   const hostile = string({ unit, minLength: 1, maxLength: 12 });
+  const readArguments = (offers: readonly StartCommand[]): string => {
+    const offer = offers.find(({ program }) => program.startsWith("etcd"));
+    const script = `etcd() { printf '%s\\n' "$@"; }\nhostname() { echo a; }\n${offer?.commands[0]?.text}`;
+    const { stdout, stderr } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
+    expect(stderr).toBe("");
+    return stdout;
+  };
+  const places = constantFrom(["127.0.0.1", "This machine"], ["10.0.0.1", "Several machines"]);
   assert(
-    property(hostile, hostile, constantFrom("127.0.0.1", "10.0.0.1"), (name, query, host) => {
-      const cluster = newCluster(1, { declared: [{ name, peerUrl: `http://${host}:2380` }] });
-      const discoveryUrl = `${BASE_URL}/${TOKEN}?${query}`;
-      const offer = listStartMethods(cluster, { ...context, discoveryUrl })[0]?.offers.find(({ program }) =>
-        program.startsWith("etcd"),
+    property(hostile, hostile, places, (name, query, [host, method]) => {
+      const listed = withOldFounders(newCluster(1), [{ name, peerUrl: `http://${host}:2380` }]);
+      expect(readArguments(startCommands(listed, local, "DNS SRV"))).toContain(
+        `--name\n${name}\n--discovery-srv\n`,
       );
-      const script = `etcd() { printf '%s\\n' "$@"; }\n${offer?.commands[0]?.text}`;
-      const { stdout, stderr } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
-      expect(stderr).toBe("");
-      expect(stdout).toContain(`--name\n${name}\n--discovery\n${discoveryUrl}\n`);
+      const discoveryUrl = `${BASE_URL}/${TOKEN}?${query}`;
+      expect(readArguments(startCommands(newCluster(1), { ...context, discoveryUrl }, method))).toContain(
+        `--discovery\n${discoveryUrl}\n`,
+      );
     }),
     { numRuns: 40 },
   );
@@ -236,10 +240,12 @@ test("each member on this machine gets one plain command, with a data directory 
   --advertise-client-urls http://127.0.0.1:PORT \
   --listen-client-urls http://127.0.0.1:PORT`,
   );
-  const declared = ["../a", "__/a"].map((name, at) => ({ name, peerUrl: `http://127.0.0.1:1${at}380` }));
-  const cluster = newCluster(2, { declared });
+  const members = ["../a", "__/a"].map((name, at) => ({ name, peerUrl: `http://127.0.0.1:1${at}380` }));
+  const cluster = withOldFounders(newCluster(2), members);
   const other = { ...cluster, token: `${TOKEN}0` as TokenCluster["token"] };
-  const folders = [cluster, other].flatMap((each) => localText(each).match(/quorate-demo\/[\w-]+ /g) ?? []);
+  const folders = [cluster, other].flatMap(
+    (each) => localText(each, "DNS SRV").match(/quorate-demo\/[\w-]+ /g) ?? [],
+  );
   expect(new Set(folders).size).toBe(4);
 });
 
@@ -251,14 +257,16 @@ test("only a visitor on the machine of a service that runs from a clone gets `bi
   expect(readProgram({ ...context, isInstalled: false })).toBe("quorate");
 });
 
-test("a token that expires offers a token with declared members instead of --discovery-srv", () => {
+test("a token that expires offers a DNS token instead of --discovery-srv", () => {
   const method = listStartMethods(newCluster(3), local).find(({ label }) => label === "DNS SRV");
   expect(method?.hint).toContain("never expires");
   expect(JSON.stringify(method)).not.toContain("--discovery-srv");
-  expect(localText(newCluster(3), "DNS SRV")).toMatch(/^curl \S+\/new\S* -d size=3 [^]*member=local3=/);
+  expect(localText(newCluster(3), "DNS SRV")).toMatch(
+    /^curl \S+\/new\S* [^]*member=local1=[^]*member=local2=[^]*member=local3=/,
+  );
 });
 
-test("the command that declares members saves the owner key, if the service issues one", () => {
+test("the command that creates a DNS token saves the owner key, if the service issues one", () => {
   const [offer] = startCommands(newCluster(3), { ...local, isProtected: true }, "DNS SRV");
   expect(offer?.commands[0]?.text).toMatch(/^\(umask 077; curl -D token-headers.txt [^]*\)$/);
 });

@@ -324,7 +324,7 @@ test("a custom token has a page, although neither its link nor the list's positi
 test("a search finds old and new tokens across many reads of the store", async () => {
   const { create, discovery, names } = await open();
   await create("needle-old", 2, "a");
-  await Promise.all(Array.from({ length: 450 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  await Promise.all(Array.from({ length: 450 }, () => discovery.create({ size: 3 })));
   await create("Needle-new");
   expect(await names("list?search=needle")).toEqual(["Needle-new", "needle-old"]);
   expect(await names("list?search=needle&filter=attention")).toEqual(["needle-old"]);
@@ -353,7 +353,7 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
 
 test("the first page of a large registry reads only its own tokens, and gives no number that it has not counted", async () => {
   const { create, discovery, text } = await open();
-  await Promise.all(Array.from({ length: 1000 }, () => discovery.create({ size: 3, baseUrl: "" })));
+  await Promise.all(Array.from({ length: 1000 }, () => discovery.create({ size: 3 })));
   await create("proxied", 1, "a", "b");
   await create("half", 2, "a");
   const list = vi.spyOn(discovery, "list");

@@ -3,7 +3,7 @@ import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { ETCD } from "#test/discovery/support/crashable-store.ts";
-import { BASE_URL, getNodeId, getNodeUrl, request } from "#test/discovery/support/make.ts";
+import { getNodeId, getNodeUrl, request } from "#test/discovery/support/make.ts";
 import { crashDuringCopy, crashDuringExpiry } from "#test/discovery/support/registry-crashes.ts";
 import { RegistryHistory } from "#test/discovery/support/registry-history.ts";
 import type { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
@@ -34,7 +34,7 @@ test.each(["v2", "v3"] as const)(
     const etcd = ETCD.create();
     const registry = await ETCD.open(etcd);
     const discovery = await history.start(registry);
-    const { token } = await discovery.create({ size: 1, baseUrl: BASE_URL });
+    const { token } = await discovery.create({ size: 1 });
     const founder = request(1, {
       token,
       protocol,

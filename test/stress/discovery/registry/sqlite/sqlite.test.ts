@@ -280,7 +280,7 @@ describe("migrations", () => {
     for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
   });
 
-  test("make the tokens with declared members permanent, whether or not those have registered", async () => {
+  test("make the tokens with listed members permanent, whether or not those have registered", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
     migrate(db, path, readMigrations().slice(0, 15));

@@ -1,0 +1,135 @@
+/**
+ * Serves `/TOKEN/members/NAME`, where the owner of a DNS token edits its list, and the forms of the token's page. An edit
+ * only changes DNS, so each response says which `etcdctl` steps go with it. ../rules/dns-token.ts has the rules.
+ */
+import { unreachable } from "#lib/assert.ts";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
+import type { MemberChange } from "#wire/discovery/token-status.ts";
+import type { RequestCredentials } from "../access/access.ts";
+import { parseKeyField } from "../access/key-file.ts";
+import type { Token } from "../rules/cluster.ts";
+import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { checkEditable, type EditedList, getHostLabel, getPublishedUrl } from "../rules/dns-token.ts";
+import type { MemberEdit } from "../rules/requests.ts";
+import type { BrowserPages } from "./browser/pages.ts";
+import {
+  getRequestCredentials,
+  type HttpContext,
+  type HttpHandler,
+  type HttpServices,
+  isFromOtherSite,
+} from "./context.ts";
+import { toV2Rejection } from "./error-response.ts";
+import { getAllParameters, getFormParameters, requireSingleValue } from "./parameters.ts";
+
+/** It also matches open and signed tokens, so that their owners learn why those cannot be edited. */
+export const MEMBERS_ROUTE = "/:token{[0-9a-f]{32,48}}/members";
+
+const WAIT_FOR_TTL = `wait ${DNS_TOKEN_TTL_SECONDS} seconds, until resolvers have dropped the old records`;
+
+/** PUT adds or moves a member, and DELETE removes it. */
+export function handleEditMember(services: HttpServices): HttpHandler {
+  return async (c) => {
+    const name = c.req.param("name") ?? "";
+    const peerUrl = c.req.method === "PUT" ? requireUrl(await getAllParameters(c)) : undefined;
+    const result = await applyEdit(services, c, getRequestCredentials(services, c), { name, peerUrl });
+    const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
+    return c.body(
+      `${JSON.stringify(result, undefined, 2)}\n`,
+      result.change === "added" ? 201 : 200,
+      headers,
+    );
+  };
+}
+
+/** Does the same for the forms on the token's page, because a form cannot send PUT or DELETE. */
+export function handleMemberForm(services: HttpServices, browser: BrowserPages): HttpHandler {
+  return async (c) => {
+    try {
+      if (isFromOtherSite(c))
+        throw new RefusedError("bad_parameter", "another website cannot edit a token", {
+          advice: "use the token's own page",
+        });
+      const form = await getFormParameters(c);
+      const edit = {
+        name: form.get("name") ?? "",
+        peerUrl: form.has("remove") ? undefined : requireUrl(form),
+      };
+      const credentials = {
+        from: services.clients.getAddress(c),
+        key: parseKeyField(form.get("key")) || undefined,
+      };
+      return await browser.serveEditResult(c, await applyEdit(services, c, credentials, edit));
+    } catch (error) {
+      return browser.serveEditResult(c, toV2Rejection(services, c, error));
+    }
+  };
+}
+
+function requireUrl(parameters: URLSearchParams): string {
+  const url = requireSingleValue("url", parameters.getAll("url"));
+  if (url) return url;
+  throw new RefusedError("bad_member", "url is missing", {
+    advice: "give the member's peer URL, such as url=http://10.0.1.13:2380",
+  });
+}
+
+async function applyEdit(
+  { access, discovery, dns, rateLimit }: HttpServices,
+  c: HttpContext,
+  credentials: RequestCredentials,
+  edit: MemberEdit,
+): Promise<MemberChange> {
+  // Like a new token, each edit costs a write, and a transfer to every secondary.
+  rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
+  const token = copyStrings(c.req.param("token") as Token);
+  const found = await discovery.find(token);
+  if (found.type !== "live") return rejectMissingToken(found.tombstone);
+  // Do not ask for a key that would not help.
+  checkEditable(found.cluster);
+  const caller = access.authenticateOwner(credentials, found.cluster);
+  const edited = await discovery.editMember(token, copyStrings(edit), caller);
+  const { change, cluster, member } = edited;
+  const domain = dns?.getDomain(cluster) ?? cluster.domain;
+  return {
+    change,
+    name: member.name,
+    published_url: getPublishedUrl(cluster, member, domain),
+    steps: listSteps(edited, domain),
+  };
+}
+
+function listSteps(
+  { change, cluster, member, previous = member }: EditedList,
+  domain: string | undefined,
+): string[] {
+  const { name } = member;
+  const url = getPublishedUrl(cluster, member, domain);
+  const add = `\`etcdctl member add ${name} --learner --peer-urls ${url}\``;
+  const start = `start ${name} with --discovery-srv ${domain ?? "DOMAIN"} --initial-advertise-peer-urls ${url} --initial-cluster-state existing`;
+  const promote = "run `etcdctl member promote ID`, with the ID that `member add` printed";
+  switch (change) {
+    case "added":
+      return [`unless you have done so already, run ${add}`, WAIT_FOR_TTL, start, promote];
+    case "moved":
+      return [
+        url === getPublishedUrl(cluster, previous, domain)
+          ? `\`etcdctl member update\` is not needed, as long as \`etcdctl member list\` shows ${name} at ${url}`
+          : `run \`etcdctl member update ID --peer-urls ${url}\`, with the ID from \`etcdctl member list\``,
+        WAIT_FOR_TTL,
+        `start ${name} at its new address, with its data`,
+        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with --initial-cluster-state existing, and promote it`,
+      ];
+    case "removed":
+      return [
+        `unless you have done so already, stop ${name} and run \`etcdctl member remove ID\`, with the ID from \`etcdctl member list\``,
+        `if this was a mistake, bring the records back by adding the member ${getHostLabel(cluster, member, domain)} at ${member.peerUrls[0]}`,
+      ];
+    case "unchanged":
+      return [];
+    default:
+      return unreachable(change);
+  }
+}

@@ -1,0 +1,24 @@
+/** What a rule needs to know about the service, besides the cluster and the request. Pure. */
+import type { TokenCluster } from "./cluster.ts";
+
+export interface Rules {
+  /** The largest `size` of a token, in voting members. */
+  readonly maxSize: number;
+  /** The time from creation to expiry. A tombstone is stored for the same time. */
+  readonly tokenTtlMs: number;
+  /** The time from a report to expiry. Without it, a reported token never expires. */
+  readonly reportTtlMs?: number | undefined;
+  /** Domains that clusters may own, including subdomains. Lower case, no trailing dot. */
+  readonly allowedDomains: readonly string[];
+  /** The names of our name servers and zones, in lower case. No member can have one as its host name. */
+  readonly reservedNames?: ReadonlySet<string> | undefined;
+  /** Returns the first label of a token's domain. The service supplies it, because that hash needs Node. */
+  readonly getDnsLabel?: (cluster: TokenCluster) => string | undefined;
+}
+
+/** The current time and the first unused index. A rule uses one index for each event that it creates. */
+export interface Moment {
+  /** Milliseconds since 1970. */
+  readonly now: number;
+  readonly nextIndex: number;
+}

@@ -1,0 +1,272 @@
+/** DNS tokens: their creation, their edits, and the records that follow from both. */
+import { describe, expect, test } from "vitest";
+import { Responder } from "#discovery/dns/responder.ts";
+import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { editMemberList } from "#discovery/rules/dns-token.ts";
+import type { MemberChange, TokenStatus } from "#wire/discovery/token-status.ts";
+import { toHashedLabel } from "#wire/signed/token-domain.ts";
+import { NOW, newCluster, rules } from "../support/make.ts";
+import { utf8, V3TestClient } from "../v3/client.ts";
+import { form, type HarnessOptions, openHarness, readRejection } from "./harness.ts";
+import { openServer } from "./socket.ts";
+
+const TWO = "member=a=http://10.0.0.1:2380&member=b=http://10.0.0.2:2380";
+const getDomain = ({ domain, token }: TokenCluster): string => domain ?? `${toHashedLabel(token)}.zone.test`;
+
+async function openToken(query = TWO, options: HarnessOptions = {}) {
+  const allowedDomains = ["example.com"];
+  const harness = await openHarness({ getDomain, allowedDomains, ...options });
+  const { app, discovery } = harness;
+  const created = await app.request(`/new?${query}`);
+  const path = new URL(await created.text()).pathname;
+  const zones = { zones: ["zone.test"], allowedDomains, nameServers: [], nameServerAddresses: [] };
+  const responder = new Responder({ ...zones, discovery, clientPort: 2379 });
+  const read = async (): Promise<TokenCluster> => {
+    const found = await discovery.find(path.slice(1) as Token);
+    if (found.type !== "live") throw new Error(`the token is ${found.type}`);
+    return found.cluster;
+  };
+  return {
+    ...harness,
+    path,
+    read,
+    domain: getDomain(await read()),
+    ownerKey: created.headers.get("X-Quorate-Owner-Key") ?? "",
+    /** Sends a PUT, or a DELETE if there is no URL. */
+    edit: (name: string, url?: string, headers: Record<string, string> = {}) =>
+      app.request(`${path}/members/${name}`, {
+        headers,
+        ...(url === undefined ? { method: "DELETE" } : { method: "PUT", body: form({ url }) }),
+      }),
+    /** Returns the peers' SRV records and the addresses, with `D` for the domain. */
+    listRecords: (cluster: TokenCluster): string[] =>
+      responder
+        .listRecords(cluster)
+        .filter(({ name }) => name.endsWith(getDomain(cluster)))
+        .flatMap((set) => {
+          if (set.type === "A" || set.type === "AAAA") return `${set.name} ${set.ttl} ${set.data.join()}`;
+          if (set.type !== "SRV" || !set.name.startsWith("_etcd-server")) return [];
+          return `SRV ${set.ttl} ${set.data.map(({ target, port }) => `${target}:${port}`).join(" ")}`;
+        })
+        .map((line) => line.replaceAll(getDomain(cluster), "D")),
+  };
+}
+
+test.for(["", "&domain=e.example.com"])("the records of a DNS token follow its edits (%j)", async (more) => {
+  const { edit, read, listRecords } = await openToken(TWO + more);
+  expect(listRecords(await read())).toEqual([
+    "SRV 30 a.D:2380 b.D:2380",
+    "a.D 30 10.0.0.1",
+    "b.D 30 10.0.0.2",
+  ]);
+  expect((await edit("Infra-C", "http://[2001:db8::3]:2380")).status).toBe(201);
+  expect((await edit("d", "http://d.elsewhere.test:2380")).status).toBe(201);
+  expect((await edit("b", "http://10.0.0.9:2390")).status).toBe(200);
+  expect((await edit("a")).status).toBe(200);
+  expect(listRecords(await read())).toEqual([
+    "SRV 30 b.D:2390 infra-c.D:2380 d.elsewhere.test:2380",
+    "b.D 30 10.0.0.9",
+    "infra-c.D 30 2001:db8::3",
+  ]);
+});
+
+test("the response to each edit names its etcdctl step, and a repeated edit changes nothing", async () => {
+  const { edit, domain, logged } = await openToken();
+  const describeEdit = async (name: string, url?: string): Promise<string> => {
+    const { change, steps } = (await (await edit(name, url)).json()) as MemberChange;
+    return `${change}: ${steps.join("; ").replaceAll(domain, "D")}`;
+  };
+  expect(await describeEdit("c", "http://10.0.0.3:2380")).toMatch(
+    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`/,
+  );
+  expect(await describeEdit("c", "http://10.0.0.3:2380")).toBe("unchanged: ");
+  expect(await describeEdit("c", "http://10.0.0.4:2380")).toContain(
+    "moved: `etcdctl member update` is not needed",
+  );
+  expect(await describeEdit("c", "http://10.0.0.4:2390")).toContain(
+    "moved: run `etcdctl member update ID --peer-urls http://c.D:2390`",
+  );
+  expect(await describeEdit("c")).toMatch(
+    /^removed: .*`etcdctl member remove ID`.* c at http:\/\/10.0.0.4:2390/,
+  );
+  expect(logged.join().match(/(?<="msg":"member )\w+/g)).toEqual(["added", "moved", "moved", "removed"]);
+});
+
+test("the status of a DNS token claims no registration, no ID and no expiry", async () => {
+  const { app, path, domain } = await openToken();
+  const status = (await (await app.request(`${path}?status`)).json()) as TokenStatus;
+  expect(status).toMatchObject({
+    kind: "dns",
+    size: 2,
+    registered: 0,
+    permanent: true,
+    summary: "2 members listed in DNS",
+  });
+  expect(status.members[0]).toEqual({
+    id: "",
+    name: "a",
+    peer_urls: ["http://10.0.0.1:2380"],
+    published_url: `http://a.${domain}:2380`,
+    rank: 0,
+    role: "member",
+  });
+});
+
+test.for([
+  ["c_1", "http://10.0.0.3:2380", '"c_1" cannot be part of a host name'],
+  ["c.d", "http://10.0.0.3:2380", "cannot be part of a host name"],
+  ["c".repeat(64), "http://10.0.0.3:2380", "cannot be part of a host name"],
+  ["A", "http://10.0.0.3:2380", 'is taken by member "a"'],
+  ["c", "10.0.0.3:2380", "is not a URL"],
+  ["c", "http://10.0.0.3", "has no port"],
+  ["c", "http://10.0.0.3:2380,http://10.0.0.4:2380", "one URL"],
+  ["c", "https://10.0.0.3:2380", "use the same scheme"],
+  ["c", "http://10.0.0.1:02380", 'conflicts with member "a"'],
+  ["c", "http://127.0.0.1:2380", "loopback addresses for all members or for none"],
+  ["c", "http://0.0.0.0:2380", "cannot be published"],
+  ["c", "http://[fe80::1%25eth0]:2380", "cannot be published"],
+  ["c", `http://${"x.".repeat(32)}test:2380`, "cannot be published"],
+  ["c", "http://c.E.example.com.:2380", "would have no address"],
+] as const)("neither /new nor an edit accepts the member %s=%s", async ([name, url, message]) => {
+  const query = `${TWO}&domain=e.example.com`;
+  const { app, edit, read } = await openToken(query);
+  const before = await read();
+  const creation = await app.request(`/new?${query}&member=${encodeURIComponent(`${name}=${url}`)}`);
+  for (const response of [creation, await edit(name, url)])
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(message)]);
+  expect(await read()).toEqual(before);
+});
+
+test.for([
+  ["a", undefined, 400, "is the last one"],
+  ["x", undefined, 404, 'no member named "x"; its members are a'],
+  ["a", "", 400, "url is missing"],
+  ["a", "http://a.DOMAIN:2380", 400, "in this token's own domain"],
+  ["a", "http://a.elsewhere.test:2380", 400, "cannot move to the host name"],
+  ["b", "http://10.0.0.2:2380", 403, "--max-size"],
+] as const)("the edit %s=%s of a single member changes nothing", async ([name, url, status, message]) => {
+  const { edit, read, domain } = await openToken("member=a=http://10.0.0.1:2380", { maxSize: 1 });
+  const before = await read();
+  const response = await edit(name, url?.replace("DOMAIN", domain));
+  expect([response.status, await response.text()]).toEqual([status, expect.stringContaining(message)]);
+  expect(await read()).toEqual(before);
+});
+
+test.for([1, 3])("/new rejects two members for a size of %i", async (size) => {
+  const response = await (await openHarness()).app.request(`/new?size=${size}&${TWO}`);
+  expect(await response.text()).toContain(`the size is ${size}, but the request lists 2 members`);
+});
+
+test("a member cannot take the name of a name server", () => {
+  const cluster = newCluster(1, {
+    domain: "example.com",
+    members: [{ name: "a", peerUrl: "http://10.0.0.1:1" }],
+  });
+  const reserving = { ...rules(), reservedNames: new Set(["ns.example.com"]) };
+  const edit = { name: "NS", peerUrl: "http://10.0.0.2:1" };
+  expect(() => editMemberList(reserving, cluster, edit, { now: NOW, nextIndex: 9 })).toThrow("name server");
+});
+
+test("concurrent removals leave one member", async () => {
+  const { edit, read } = await openToken();
+  const responses = await Promise.all(["a", "b"].map(async (name) => edit(name)));
+  expect(responses.filter(({ ok }) => ok)).toHaveLength(1);
+  expect((await read()).members).toHaveLength(1);
+});
+
+describe("who may edit", () => {
+  test("an edit needs the owner key if the token has one, also from the page's form", async () => {
+    const { app, path, edit, read, ownerKey } = await openToken(TWO, { access: { requireOwnerKey: true } });
+    const url = "http://10.0.0.3:2380";
+    const post = (key: string, site = "same-origin") =>
+      app.request(`${path}/members`, {
+        method: "POST",
+        body: form({ name: "c", url, key }),
+        headers: { "Sec-Fetch-Site": site },
+      });
+    const rejected = [
+      await edit("a"),
+      await edit("a", url, { Authorization: "Bearer wrong" }),
+      await post("wrong"),
+      await post(ownerKey, "cross-site"),
+    ];
+    expect(rejected.map(({ status }) => status)).toEqual([401, 401, 401, 400]);
+    expect(await (await post(ownerKey)).text()).toContain("<h1>Member c added</h1>");
+    await edit("a", undefined, { Authorization: `Bearer ${ownerKey}` });
+    expect((await read()).members.map(({ name }) => name)).toEqual(["b", "c"]);
+  });
+
+  test("an open token cannot be edited, even if it is permanent and complete", async () => {
+    const { edit, put, path } = await openToken("size=1&domain=e.example.com");
+    await put(`${path}/1`, "a=http://10.0.0.1:2380");
+    const response = await edit("a", "http://10.0.0.9:2380");
+    expect([response.status, await response.text()]).toEqual([
+      403,
+      expect.stringContaining("an open token cannot be edited"),
+    ]);
+  });
+
+  test("edits count against --rate-limit", async () => {
+    const { edit } = await openToken(TWO, { rateLimit: 2 });
+    expect((await edit("a", "http://10.0.0.8:2380")).status).toBe(200);
+    expect((await edit("a", "http://10.0.0.9:2380")).status).toBe(429);
+  });
+});
+
+describe("etcd's discovery protocols", () => {
+  const ADVICE = /--discovery-srv dns\w+\.zone\.test .*--initial-cluster a=http:\/\/10.0.0.1:2380,b=/;
+
+  test("v2 fails at its first read with both ways out, and cannot change the token", async () => {
+    const { app, path, put, read } = await openToken();
+    const before = await read();
+    const ownWatch = `/a?wait=true&waitIndex=${before.members[0]?.createdIndex}`;
+    for (const rest of ["/_config/size", "", "?wait=true&status", ownWatch])
+      expect((await readRejection(app.request(path + rest))).cause).toMatch(ADVICE);
+    expect((await put(`${path}/a`, "a=http://10.0.0.1:2380")).status).toBe(403);
+    expect((await put(`${path}/f`, "f=http://10.0.0.6:2380")).status).toBe(403);
+    expect((await readRejection(app.request(`${path}/a`, { method: "DELETE" }))).cause).toContain(
+      "/members/NAME",
+    );
+    expect(await read()).toEqual(before);
+  });
+
+  test("v3 gets the explanation, and then the missing size that ends etcd", async () => {
+    const { url, createToken } = await openServer({ getDomain });
+    const key = utf8(`/_etcd/registry${await createToken(`?${TWO}`)}/_config/size`);
+    const client = new V3TestClient(url);
+    await expect(client.range({ key })).rejects.toThrow(ADVICE);
+    expect((await client.range({ key })).kvs).toEqual([]);
+  });
+});
+
+describe("a token of version 0.5", () => {
+  const listed = newCluster(1, { members: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] });
+  const old = {
+    ...listed,
+    members: listed.members.map((member) => ({ ...member, id: "8e9e05c5" as MemberId, name: "my_node" })),
+  };
+  const edit = (cluster: TokenCluster, name: string, peerUrl: string): TokenCluster =>
+    editMemberList(rules(), cluster, { name, peerUrl }, { now: NOW, nextIndex: 9 }).cluster;
+
+  test("keeps a moved member's host name, and gives it to no other member", async () => {
+    const { listRecords } = await openToken();
+    const edited = edit(edit(old, "my_node", "http://10.0.0.9:2380"), "b", "http://10.0.0.2:2380");
+    expect(listRecords(edited)).toEqual([
+      "SRV 30 8e9e05c5.D:2380 b.D:2380",
+      "8e9e05c5.D 30 10.0.0.9",
+      "b.D 30 10.0.0.2",
+    ]);
+    expect(() => edit(old, "8E9E05C5", "http://10.0.0.3:2380")).toThrow('taken by member "my_node"');
+  });
+
+  test.for<[string, Partial<TokenCluster>]>([
+    ["lists only some members", { size: 3, sealedIndex: undefined }],
+    [
+      "has a founder that registered",
+      { members: old.members.map((member) => ({ ...member, from: "10.0.0.1" })) },
+    ],
+    ["is revealed by its DNS name", { isTokenLabel: true }],
+  ])("stays open if it %s", ([, changes]) => {
+    expect(() => edit({ ...old, ...changes }, "b", "http://10.0.0.2:2380")).toThrow("an open token");
+  });
+});

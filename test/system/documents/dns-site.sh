@@ -1,0 +1,59 @@
+# The site of docs/discovery/dns-members.md, which sources this file in its shell: a discovery service behind a caching
+# resolver, and a client that keeps writing. Each member gets a network namespace, because etcd checks a peer's
+# certificate against the source address of its connection.
+SERVICE=http://127.0.0.1:8087
+
+mount -t tmpfs none /run
+ip address flush dev lo to 10.0.1.0/24
+ip link add lan type bridge
+ip address add 10.0.1.1/24 dev lan
+ip link set lan address 02:00:00:00:00:01 up
+for n in {10..16}; do
+  ip netns add 10.0.1.$n
+  ip link add veth$n type veth peer eth0 netns 10.0.1.$n
+  ip link set veth$n master lan up
+  ip -n 10.0.1.$n address add 10.0.1.$n/24 dev eth0
+  ip -n 10.0.1.$n link set eth0 up
+  ip -n 10.0.1.$n link set lo up
+done
+
+quorate serve 2> serve.log &
+/usr/sbin/dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --bogus-priv --cache-size=1000 \
+  --server=/discovery.internal/127.0.0.1#8053 2> dnsmasq.log &
+echo nameserver 10.0.1.1 > resolv.conf
+
+# Runs the newest real etcd on the machine that has its listen address.
+etcd() {
+  local program=$NEWEST_ETCD
+  [ -x "$program" ] || program=etcd-3.5
+  [[ $* =~ 10\.0\.1\.[0-9]+ ]] && exec nsenter "--net=/run/netns/$BASH_REMATCH" "$program" "$@"
+}
+
+# Otherwise, the shell would report each killed member in the output of the next command.
+kill() {
+  disown -a
+  builtin kill "$@"
+}
+
+# A write that is in flight when its member or the leader is killed may fail.
+start_writes() {
+  touch writing acknowledged failed
+  for ((n = 0; ; n++)); do
+    [ -e writing ] || break
+    if ETCDCTL_COMMAND_TIMEOUT=5s etcdctl put load/$n x &>> writes.log; then echo load/$n >> acknowledged; else echo load/$n >> failed; fi
+    sleep 0.2
+  done &
+}
+
+stop_writes() {
+  rm writing
+}
+
+check_writes() {
+  local lost acknowledged failed
+  lost=$(comm -23 <(sort acknowledged) <(etcdctl get --prefix --keys-only load/ | sort) | wc -l)
+  acknowledged=$(wc -l < acknowledged)
+  failed=$(wc -l < failed)
+  echo "$acknowledged acknowledged, $failed failed, $lost lost" | tee -a "${TRANSCRIPT:-/dev/null}" > writes.txt
+  if ((lost == 0 && acknowledged > 20 * (failed + 1))); then echo no acknowledged write is lost; else cat writes.txt; fi
+}
