@@ -1,7 +1,7 @@
 /** One open token of either protocol, which can be read without registering. */
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
+import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { createTokenService, type TokenService } from "./http/token-service.ts";
 import type { TokenProtocol } from "./registration/token-protocol.ts";
 import { createV2Protocol } from "./v2/protocol.ts";
@@ -14,7 +14,7 @@ import {
   type V2Listing,
 } from "./v2/response.ts";
 import type { DiscoveryV3Config } from "./v3/config.ts";
-import { createV3Protocol } from "./v3/protocol.ts";
+import { createV3Protocol, isFinalRejection } from "./v3/protocol.ts";
 import { readV3 } from "./v3/registry.ts";
 
 /** The values of etcd's `--discovery…` flags. */
@@ -50,9 +50,7 @@ export class TokenClient {
   async read(): Promise<TokenFounders> {
     const found = await ("http" in this.#source
       ? readV2(this.#source).then(unwrapListing)
-      : readV3(this.#source).catch((error: unknown) => {
-          throw error instanceof RpcError ? createUnavailableError(error.message) : error;
-        }));
+      : readV3(this.#source).catch(unwrapV3Failure));
     const size = Number(found?.size);
     if (found !== undefined && Number.isInteger(size) && size > 0)
       return { size, values: found.members.slice(0, size).map(({ value }) => value) };
@@ -72,6 +70,14 @@ function unwrapListing(response: V2Listing | V2Failure): V2Listing | undefined {
     throw createUnavailableError(response.type === "quiet" ? EMPTY_RESPONSE_REASON : response.reason);
   if (response.errorCode === V2_ERROR.keyNotFound) return undefined;
   throw new RefusedError("refused_by_service", response.message);
+}
+
+/** Returns undefined for an unknown token, and throws for any other failure. */
+function unwrapV3Failure(error: unknown): undefined {
+  if (!(error instanceof RpcError)) throw error;
+  if (!isFinalRejection(error)) throw createUnavailableError(error.message);
+  if (error.code === Code.notFound) return undefined;
+  throw new RefusedError("refused_by_service", error.message);
 }
 
 function createUnavailableError(reason: string): EnvironmentError {

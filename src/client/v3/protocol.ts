@@ -61,6 +61,11 @@ const FINAL: readonly number[] = [
  */
 const ETCD_TEXT = /^(?:etcdserver|auth): /;
 
+/** Whether the discovery service has rejected a call for good. */
+export function isFinalRejection({ code, message }: RpcError): boolean {
+  return FINAL.includes(code) && !ETCD_TEXT.test(message);
+}
+
 export function createV3Protocol(config: DiscoveryV3Config): TokenProtocol {
   const { token } = config;
   const logFields = { "discovery-token": token, "discovery-endpoints": config.endpoints };
@@ -222,7 +227,7 @@ class V3Registration {
     const { signal, retry, sleep } = this.#tools;
     signal.throwIfAborted();
     if (!(error instanceof RpcError)) throw error;
-    if (FINAL.includes(error.code) && !ETCD_TEXT.test(error.message))
+    if (isFinalRejection(error))
       throw new RefusedError("refused_by_service", `discovery: ${error.message}`, { cause: error });
     this.#failures += 1;
     const ms = computeBackoffMs(this.#failures, BACKOFF);

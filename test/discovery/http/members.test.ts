@@ -1,12 +1,15 @@
 /** DNS tokens: their creation, their edits, and the records that follow from both. */
+
 import { describe, expect, test } from "vitest";
+import { TokenClient } from "#client/token-client.ts";
 import { Responder } from "#discovery/dns/responder.ts";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { editMemberList } from "#discovery/rules/dns-token.ts";
 import type { MemberChange, TokenStatus } from "#wire/discovery/token-status.ts";
+import { NO_TLS } from "#wire/pki/tls.ts";
 import { toHashedLabel } from "#wire/signed/token-domain.ts";
 import { NOW, newCluster, rules } from "../support/make.ts";
-import { utf8, V3TestClient } from "../v3/client.ts";
+import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { form, type HarnessOptions, openHarness, readRejection } from "./harness.ts";
 import { openServer } from "./socket.ts";
 
@@ -236,6 +239,18 @@ describe("etcd's discovery protocols", () => {
     const client = new V3TestClient(url);
     await expect(client.range({ key })).rejects.toThrow(ADVICE);
     expect((await client.range({ key })).kvs).toEqual([]);
+  });
+
+  test("the agent does not wait for a DNS token or an unknown token over v3", async ({ signal }) => {
+    const { url, createToken } = await openServer({ getDomain });
+    const read = (token: string) => {
+      const flags = { discovery: "", discoveryProxy: "", discoveryV3: buildDiscoveryConfig(url, token) };
+      return new TokenClient(flags, NO_TLS, signal).read();
+    };
+    await expect(read((await createToken(`?${TWO}`)).slice(1))).rejects.toMatchObject({
+      code: "refused_by_service",
+    });
+    await expect(read("0".repeat(32))).rejects.toMatchObject({ code: "token_unknown" });
   });
 });
 
