@@ -51,7 +51,9 @@ const SERVICES = [
 const REBINDING_ADVICE =
   "if it already has a private address, the resolver's DNS rebinding protection may drop it (see `quorate docs reference/dns rebinding-protection`)";
 const TARGET_ADVICE = `every SRV target must resolve, so publish its address or remove its record; ${REBINDING_ADVICE}`;
-const OWN_ADVICE = `publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record; ${REBINDING_ADVICE}`;
+const NEW_MEMBER_ADVICE =
+  "to join a running cluster, run `etcdctl member add`, add this member to the DNS token or the zone, and start it with --initial-cluster-state=existing";
+const OWN_ADVICE = `publish an address for this host of --initial-advertise-peer-urls, or advertise the name of the SRV record; ${REBINDING_ADVICE}; ${NEW_MEMBER_ADVICE}`;
 
 /** Builds the initial cluster from the SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): Promise<InitialCluster> {
@@ -100,6 +102,7 @@ function toInitialCluster(
       `cannot find local etcd member ${JSON.stringify(request.name)} in SRV records; they have ` +
         `${entries.map(({ url }) => url).join(", ")}, and none of these has the address of ` +
         `--initial-advertise-peer-urls=${request.advertisePeerUrls.join(",")}${failures.length === 0 ? "" : ` (${failures.join("; ")})`}`,
+      { advice: `use the same address and port in the flag and in the record; ${NEW_MEMBER_ADVICE}` },
     );
   }
   return { text: formatUrlsMap(members), token: request.token, members };

@@ -102,6 +102,15 @@ describe("SRV bootstrap fails", () => {
     );
   });
 
+  test.for(["http://a.d.test:2381", "http://gone.d.test:2380"])(
+    "with the steps to join, when DNS does not list %s",
+    async (url) => {
+      await expect(find({ [HTTP]: THREE }, { advertisePeerUrls: [url] })).rejects.toThrow(
+        /etcdctl member add.*DNS token.*--initial-cluster-state=existing/,
+      );
+    },
+  );
+
   test("when the member's record has the other scheme", async () => {
     const found = find({ [HTTPS]: ["a.d.test:2380"] });
     await expect(found).rejects.toThrow(
