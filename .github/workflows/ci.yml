@@ -66,7 +66,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory '*'
-      # SeaweedFS comes from conda-forge.
+      # SeaweedFS and etcd 3.1 come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
       - run: bash .ci/install --ci

@@ -67,7 +67,8 @@ export async function startMember(
   const args = [...(etcd.command ?? []), "--name", name, "--data-dir", dataDir];
   const agentPort = etcd.hasAgent ? (options.agentPort ?? (await getFreePort())) : undefined;
   if (agentPort !== undefined) args.splice(args.indexOf("--"), 0, `--agent-port=${agentPort}`);
-  if (!/^3\.[67]\./.test(etcd.version)) args.push("--enable-v2=true");
+  // etcd 3.1 always serves the v2 API, and has no flag for it.
+  if (!/^3\.[167]\./.test(etcd.version)) args.push("--enable-v2=true");
   args.push(
     "--listen-client-urls",
     `${scheme}://${host}:${clientPort}`,
