@@ -207,7 +207,7 @@ function listDnsMethods(
   };
   const version =
     known[0]?.scheme === "http"
-      ? " Use etcd 3.5 or newer. etcd 3.4 finds only members with https peer URLs."
+      ? " etcd 3.4 finds only members with https peer URLs, so use another version."
       : "";
   const etcd = {
     program: "etcd",
