@@ -33,7 +33,7 @@ import { computeDiscoveryMemberId, getIdForProtocol } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly, toUrlTexts } from "./peer-url.ts";
 import { rejectRequest, TokenGoneError } from "./rejection.ts";
-import type { CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
+import type { Caller, CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
 import type { Moment, Rules } from "./rule-inputs.ts";
 import { getStoredDescriptor } from "./signed/stored-messages.ts";
 
@@ -442,4 +442,14 @@ export function rejectMissingToken(tombstone: Tombstone | undefined): never {
   throw tombstone.reason === "expired"
     ? new TokenGoneError("token_expired", `this token expired at ${when}`)
     : new TokenGoneError("token_deleted", `this token was deleted at ${when}`);
+}
+
+/**
+ * Returns the live cluster, after checking that the caller may change it.
+ * @throws RefusedError token_expired, token_deleted, token_unknown, key_required.
+ */
+export function requireLive(state: StoredTokenState, caller?: Caller): TokenCluster {
+  if (!isCluster(state)) return rejectMissingToken(state);
+  caller?.authorize?.(state);
+  return state;
 }

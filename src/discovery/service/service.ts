@@ -30,7 +30,7 @@ import {
   type RegistrationPlan,
   type RuleOutcome,
   registerMember,
-  rejectMissingToken,
+  requireLive,
   type StoredTokenState,
   toDeletionTombstone,
   toTombstoneAt,
@@ -488,14 +488,4 @@ export class Discovery extends LiveTokens {
     this.#events.logChange(updated.result, caller);
     return updated;
   }
-}
-
-/**
- * Returns the live cluster, after checking that the caller may change it.
- * @throws RefusedError token_expired, token_deleted, token_unknown, key_required.
- */
-function requireLive(state: StoredTokenState, caller?: Caller): TokenCluster {
-  if (!isCluster(state)) return rejectMissingToken(state);
-  caller?.authorize?.(state);
-  return state;
 }

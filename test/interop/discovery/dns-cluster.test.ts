@@ -105,6 +105,10 @@ test.concurrent("doctor compares a DNS token with its cluster, and adopt leaves 
   await quorate("token", "remove-member", url, "infra3");
   await quorate("token", "set-member", url, "infra2=http://10.0.1.12:2380");
   expect(await doctor(url)).toEqual({});
+  expect(await quorate("status", url)).toMatchObject({
+    code: 0,
+    output: containing("http://10.0.1.12:2380"),
+  });
 
   const adopt = ["adopt", `--endpoints=${ENDPOINT}`, `--server=${service.url}`];
   expect(await quorate(...adopt)).toMatchObject({

@@ -148,6 +148,7 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
   if (hasFoundingEnded(cluster, now)) return badge("warning", "Never formed");
   if (cluster.signed !== undefined) return badge("pending", "Waiting for founders");
   if (kind === "incomplete") return badge("warning", "Incomplete");
+  if (isDnsToken(cluster)) return badge("good", "In DNS");
   return isSealed(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
 }
 

@@ -1,7 +1,13 @@
 /** One token in the console, and the pages that confirm its extension and deletion. */
 
 import { html } from "hono/html";
-import { isDnsToken, isPermanent, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
+import {
+  isDnsToken,
+  isPermanent,
+  isSealed,
+  listProxies,
+  type TokenCluster,
+} from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import {

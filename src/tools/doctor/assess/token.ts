@@ -140,7 +140,11 @@ const tokenSection = (seen: string, ...findings: Finding[]): ReportSection => ({
 function assessDnsToken({ domain, members }: DnsTokenFacts, isMembersToken: boolean): ReportSection {
   const names = members.map(({ name }) => name).toSorted();
   const seen = `a permanent DNS token that lists ${plural(names.length, "member")} at ${domain}: ${names.join(", ")}`;
-  const registered = members.map(({ name, listedUrl }) => ({ name, urls: [listedUrl], role: "voter" as const }));
+  const registered = members.map(({ name, listedUrl }) => ({
+    name,
+    urls: [listedUrl],
+    role: "voter" as const,
+  }));
   if (!isMembersToken) return { ...tokenSection(seen, ...assessSize(names.length)), registered };
   const fix = `start every member with --discovery-srv ${domain} instead`;
   return tokenSection(seen, error("token_needs_srv", "a member cannot register with a DNS token", fix));
