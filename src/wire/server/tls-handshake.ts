@@ -91,6 +91,12 @@ export class TlsAcceptor {
     this.#timeouts.get(getTcpSocket(socket))?.clear();
     // The socket has no other error handler yet.
     socket.on("error", ignore);
+    // Node caches an address when it is first read, separately for each socket, and cannot read it after a reset. A
+    // request without one would escape every limit per client.
+    if (socket.remoteAddress !== getTcpSocket(socket).remoteAddress) {
+      socket.destroy();
+      return;
+    }
     let admission: Promise<void> | undefined;
     try {
       if (tls.clientCertAuth && !socket.authorized)

@@ -342,6 +342,18 @@ describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
     }
   });
 
+  test("knows the address of a client that resets the connection right after its request", async () => {
+    const address = Promise.withResolvers<string | undefined>();
+    const { listener, ca } = await openWithTls({
+      onRequest: ({ socket }) => {
+        raw.resetAndDestroy().once("close", () => address.resolve(socket.remoteAddress));
+      },
+    });
+    const raw = connect({ port: listener.port, host: "127.0.0.1" });
+    secureWire(listener, { ca, socket: raw }).socket.write(GET);
+    expect(await address.promise).toBe("127.0.0.1");
+  });
+
   test("negotiates HTTP/2 with ALPN", async () => {
     const { server } = await serve({
       fallback: (incoming, outgoing) => outgoing.end(`second ${incoming.url}`),
