@@ -149,6 +149,7 @@ async function showToken(url: string, values: FlagValues<MergedGroups<typeof FLA
   const machines = listMachines(sections);
   const findings = sections
     .flatMap((section) => section.findings)
+    .filter(({ what }, at, all) => all.findIndex((each) => each.what === what) === at)
     .map(({ what, fix, ...finding }) => ({ ...finding, problem: what, advice: fix }));
   const proxies = machines.filter(({ role }) => role === "proxy").length;
   const count = machines.length === 0 ? "" : `: ${describeRoles(machines.length - proxies, proxies)}`;

@@ -35,5 +35,10 @@ export function chooseClusterState(sections: readonly ReportSection[]): ClusterV
   const codes = new Set(sections.flatMap(({ findings }) => findings.map(({ code }) => code)));
   if (codes.has("token_incomplete")) return "forming";
   if (codes.has("clusters_differ")) return "split";
-  return sections.find(({ verdict }) => verdict !== undefined)?.verdict?.state ?? "unreachable";
+  const state = sections.find(({ verdict }) => verdict !== undefined)?.verdict?.state ?? "unreachable";
+  const hasPeerError = sections.some(
+    ({ name, findings }) => name === "peers" && findings.some(({ severity }) => severity === "error"),
+  );
+  // The verdict comes from the client URLs, where a member that its peers cannot connect to may still look well.
+  return state === "healthy" && hasPeerError ? "degraded" : state;
 }
