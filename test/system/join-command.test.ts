@@ -71,7 +71,7 @@ test.for(["open", "signed"])(
     });
     await proxy.program.waitForOutput(/ready to proxy/);
     const status = await fetch(`${kind === "open" ? url : withoutSecret(url)}?status`);
-    expect(await status.json()).toMatchObject({ proxies: kind === "open" ? 1 : 0 });
+    expect(await status.json()).toMatchObject({ proxy_count: kind === "open" ? 1 : 0 });
     await eventually(
       "the proxy forwards",
       async () => observe(await fetch(`${proxy.clientUrl}/v2/members`)).ok || undefined,

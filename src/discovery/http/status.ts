@@ -76,7 +76,7 @@ export function buildTokenStatus(
     summary: summarizeMembers(cluster, discovery.systemNow()),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
-    proxies: listProxies(cluster).length,
+    proxy_count: listProxies(cluster).length,
     missing: countVacancies(cluster),
     members: isDnsToken(cluster) ? listDnsMembers(cluster, domain) : listStatusMembers(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),

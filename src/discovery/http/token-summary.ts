@@ -30,7 +30,7 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
     state: getClusterState(cluster),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
-    proxies: listProxies(cluster).length,
+    proxy_count: listProxies(cluster).length,
     reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
     health: health?.state,
     checked_at: toOptionalIsoTime(health?.checkedAt),

@@ -12,7 +12,7 @@ export interface TokenSummary
     | "state"
     | "size"
     | "registered"
-    | "proxies"
+    | "proxy_count"
     | "created_at"
     | "expires_at"
     | "health"

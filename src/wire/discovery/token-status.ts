@@ -126,7 +126,7 @@ export interface TokenStatus {
   /** Number of registrations, or of reported voting members. The registrations include proxies. */
   readonly registered: number;
   /** Number of machines that have registered as proxies, whether or not they still run. Version 0.5 omits it. */
-  readonly proxies?: number | undefined;
+  readonly proxy_count?: number | undefined;
   /** Time of creation. */
   readonly created_at: TimeText;
   /** Time of expiry; absent if the token never expires. */

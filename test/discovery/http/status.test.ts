@@ -19,7 +19,7 @@ test("the status follows a token from empty to complete, and lists a proxy", asy
     summary: "0 of 2 members registered",
     size: 2,
     registered: 0,
-    proxies: 0,
+    proxy_count: 0,
     missing: 2,
     members: [],
     waiting: [],

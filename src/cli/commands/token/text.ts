@@ -33,7 +33,7 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
   ]);
 }
 
-function formatMemberCount({ kind, registered, size, proxies }: TokenSummary): string {
+function formatMemberCount({ kind, registered, size, proxy_count: proxies }: TokenSummary): string {
   if (kind === "dns") return String(size);
   const members = `${Math.min(registered, size)}/${size}`;
   return proxies ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
