@@ -78,7 +78,7 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
   await take("service-late");
 
   const listed = [1, 2, 3, 4, 5, 6, 7].map((at) => `member=infra${at}=http://10.0.1.1${at}:2380`).join("&");
-  await show("service-dns", await create(`size=7&domain=example.com&${listed}`));
+  await show("service-dns", await create(listed));
   const form = page.locator("#edit form:visible");
   await page.getByRole("radio", { name: "Remove" }).check();
   await take("service-dns-remove");
