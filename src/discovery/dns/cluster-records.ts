@@ -93,9 +93,13 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   const unhealthy = new Set(cluster.unhealthyIds);
   const addresses: RRset[] = [];
-  const usesPortBelow = isOneMachine([...peers.values()].flatMap((all) => all.slice(0, 1)));
+  const firstEndpoints = [...peers.values()].flatMap((all) => all.slice(0, 1));
+  const byHost = Map.groupBy(firstEndpoints, ({ host }) => host);
+  const sharedHosts = new Set(
+    [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
+  );
   const chooseClientPort = (peer: Endpoint): number =>
-    cluster.clientPort ?? (usesPortBelow ? peer.port - 1 : site.clientPort);
+    cluster.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort);
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
     const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
@@ -160,15 +164,12 @@ function listClientEndpoints(
 }
 
 /**
- * Whether several members share one host, and each leaves the port below its peer port free. They cannot all have the
+ * Whether a host has several members, and each leaves the port below its peer port free. They cannot all have the
  * default client port then, and by convention use that one, like etcd's 2379 and 2380. A token's page assumes the same.
  */
-function isOneMachine(peers: readonly Endpoint[]): boolean {
+function usePortBelow(peers: readonly Endpoint[]): boolean {
   const ports = new Set(peers.map(({ port }) => port));
-  return (
-    peers.length > 1 &&
-    peers.every(({ host, port }) => host === peers[0]?.host && port > 1 && !ports.has(port - 1))
-  );
+  return peers.length > 1 && peers.every(({ port }) => port > 1 && !ports.has(port - 1));
 }
 
 /** The name for a member's client addresses, if they differ from its peer addresses. */

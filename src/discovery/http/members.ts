@@ -107,6 +107,7 @@ function listSteps(
 ): string[] {
   const { name } = member;
   const url = getPublishedUrl(cluster, member, domain);
+  const oldUrl = getPublishedUrl(cluster, previous, domain);
   const add = `\`etcdctl member add ${name} --learner --peer-urls ${url}\``;
   const start = `start ${name} with --discovery-srv ${domain ?? "DOMAIN"} --initial-advertise-peer-urls ${url} --initial-cluster-state existing`;
   const promote = "run `etcdctl member promote ID`, with the ID that `member add` printed";
@@ -115,9 +116,9 @@ function listSteps(
       return [`unless you have done so already, run ${add}`, WAIT_FOR_TTL, start, promote];
     case "moved":
       return [
-        url === getPublishedUrl(cluster, previous, domain)
-          ? `\`etcdctl member update\` is not needed, as long as \`etcdctl member list\` shows ${name} at ${url}`
-          : `run \`etcdctl member update ID --peer-urls ${url}\`, with the ID from \`etcdctl member list\``,
+        // Members that started with --name-server know each other by their addresses.
+        `check \`etcdctl member list\`: if it shows ${name} at ${oldUrl}, ${url === oldUrl ? "the cluster needs no change" : adviseUpdate(url)}; ` +
+          `if it shows an IP address, ${adviseUpdate(member.peerUrls.join())}`,
         WAIT_FOR_TTL,
         `start ${name} at its new address, with its data`,
         `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with --initial-cluster-state existing, and promote it`,
@@ -132,4 +133,8 @@ function listSteps(
     default:
       return unreachable(change);
   }
+}
+
+function adviseUpdate(url: string): string {
+  return `run \`etcdctl member update ID --peer-urls ${url}\``;
 }

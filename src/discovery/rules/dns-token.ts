@@ -218,13 +218,14 @@ function checkUrl(
       advice: "give each member one URL, such as http://10.0.1.10:2380",
     });
   const url = parsePeerUrl(text);
-  const [, ...parent] = url.host.split(".");
-  if (url.reach === "unspecified" || url.host.includes("%") || parent.length >= HOST_LABELS_MAX)
+  const labels = url.host.split(".");
+  if (url.reach === "unspecified" || url.host.includes("%") || labels.length > HOST_LABELS_MAX)
     rejectRequest("bad_member", `the host of ${text} cannot be published in DNS`, {
       advice: "give an address at which the other machines reach this member",
     });
-  const isBelowLabel = parent.length > 0 && parent[0] === rules.getDnsLabel?.(cluster);
-  if (parent.join(".") === cluster.domain || isBelowLabel)
+  const isOwnDomain = (name: readonly string[]): boolean =>
+    name.join(".") === cluster.domain || (name.length > 0 && name[0] === rules.getDnsLabel?.(cluster));
+  if (isOwnDomain(labels) || isOwnDomain(labels.slice(1)))
     rejectRequest("bad_member", `${url.host} is in this token's own domain, so it would have no address`, {
       advice: "give the machine's IP address, which the service then publishes under the member's name",
     });

@@ -33,6 +33,7 @@ async function openToken(query = TWO, options: HarnessOptions = {}) {
     ...harness,
     path,
     read,
+    responder,
     domain: getDomain(await read()),
     ownerKey: created.headers.get("X-Quorate-Owner-Key") ?? "",
     /** Sends a PUT, or a DELETE if there is no URL. */
@@ -84,15 +85,24 @@ test("the response to each edit names its etcdctl step, and a repeated edit chan
   );
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toBe("unchanged: ");
   expect(await describeEdit("c", "http://10.0.0.4:2380")).toContain(
-    "moved: `etcdctl member update` is not needed",
+    "moved: check `etcdctl member list`: if it shows c at http://c.D:2380, the cluster needs no change; if it shows an IP address, run `etcdctl member update ID --peer-urls http://10.0.0.4:2380`",
   );
   expect(await describeEdit("c", "http://10.0.0.4:2390")).toContain(
-    "moved: run `etcdctl member update ID --peer-urls http://c.D:2390`",
+    "at http://c.D:2380, run `etcdctl member update ID --peer-urls http://c.D:2390`",
   );
   expect(await describeEdit("c")).toMatch(
     /^removed: .*`etcdctl member remove ID`.* c at http:\/\/10.0.0.4:2390/,
   );
   expect(logged.join().match(/(?<="msg":"member )\w+/g)).toEqual(["added", "moved", "moved", "removed"]);
+});
+
+test("a member on another machine leaves the client ports of members that share one as they are", async () => {
+  const { edit, read, responder } = await openToken(
+    "member=a=http://10.0.0.1:12380&member=b=http://10.0.0.1:22380",
+  );
+  await edit("c", "http://10.0.0.2:2380");
+  const clients = responder.listRecords(await read()).find(({ name }) => name.startsWith("_etcd-client."));
+  expect(clients?.data).toMatchObject([{ port: 12379 }, { port: 22379 }, { port: 2379 }]);
 });
 
 test("the status of a DNS token claims no registration, no ID and no expiry", async () => {
@@ -129,6 +139,7 @@ test.for([
   ["c", "http://0.0.0.0:2380", "cannot be published"],
   ["c", "http://[fe80::1%25eth0]:2380", "cannot be published"],
   ["c", `http://${"x.".repeat(32)}test:2380`, "cannot be published"],
+  ["c", "http://e.example.com:2380", "would have no address"],
   ["c", "http://c.E.example.com.:2380", "would have no address"],
 ] as const)("neither /new nor an edit accepts the member %s=%s", async ([name, url, message]) => {
   const query = `${TWO}&domain=e.example.com`;

@@ -29,7 +29,8 @@ export const setMember = defineCommand({
 Usage: quorate token set-member HASH|TOKEN|URL NAME=PEER_URL [FLAGS]
 
 Before you add a member to a running cluster, run \`etcdctl member add --learner\`. Before you move a
-member, stop it. It keeps its host name, so only a new port needs \`etcdctl member update\`.
+member, stop it. If its port changes, or \`etcdctl member list\` shows its IP address instead of a
+host name, it also needs \`etcdctl member update\`.
 
 ${SHARED_HELP}`,
   examples: ['quorate token set-member "$URL" infra3=http://10.0.1.13:2380'],

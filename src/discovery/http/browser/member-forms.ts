@@ -38,7 +38,7 @@ ${renderForm([newName, url], html`<button>Add member</button>`)}
 <p>After ${DNS_TOKEN_TTL_SECONDS} seconds, start it with <code>--initial-cluster-state existing</code>, and run <code>etcdctl member promote ID</code>.</p>`;
   const move = html`<p>First stop the member, and move its data to the new machine.</p>
 ${renderForm([chooseName("move"), url], html`<button>Move member</button>`)}
-<p>After ${DNS_TOKEN_TTL_SECONDS} seconds, start it there. It keeps its host name, so only a new port needs <code>etcdctl member update</code>.</p>`;
+<p>If its port changes, or <code>etcdctl member list</code> shows its IP address instead of a host name, run <code>etcdctl member update</code>. After ${DNS_TOKEN_TTL_SECONDS} seconds, start it on the new machine.</p>`;
   const remove = html`<p>First stop the member, and run <code>etcdctl member remove ID</code>, because the others cannot reach it without its name.</p>
 ${renderForm([chooseName("remove")], html`<button name="remove">Remove member</button>`)}
 <p>To replace a machine, remove its member, and then add the new one.</p>`;
@@ -60,7 +60,7 @@ export function renderEditResult(result: MemberChange | Error, tokenLink: string
   const title = `Member ${result.name} ${result.change}`;
   const detail = html`DNS ${result.change === "removed" ? "no longer lists" : "lists"} <code>${result.published_url}</code>.`;
   const steps = result.steps.map((step) => html`<li>${renderStep(step)}</li>`);
-  return { title, main: html`${verdict("good", title, detail)}<ol>${steps}</ol>${back}` };
+  return { title, main: html`${verdict("good", title, detail)}<ol id="steps">${steps}</ol>${back}` };
 }
 
 /** Turns a step into a sentence, with the commands between its backticks as code. */

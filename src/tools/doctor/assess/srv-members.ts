@@ -17,7 +17,7 @@ export interface SrvMember {
 }
 
 const FIX =
-  "finish the change that is under way, or correct the records: for a DNS token, with `quorate token set-member` and `quorate token remove-member` " +
+  "finish the change that is under way, which for a moved member means `etcdctl member update ID --peer-urls NEW_URL`, or correct the records: for a DNS token, with `quorate token set-member` and `quorate token remove-member` " +
   "(see `quorate docs discovery/dns-members`); after an edit, resolvers keep the old records until their TTL has passed";
 
 /** Like etcd, this treats two URLs as equal if they resolve to the same address. */
