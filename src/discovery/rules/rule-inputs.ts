@@ -1,4 +1,4 @@
-/** What a rule needs to know about the service, besides the cluster and the request. Pure. */
+/** The service's settings and the time, which a rule gets besides the cluster and the request. Pure. */
 import type { TokenCluster } from "./cluster.ts";
 
 export interface Rules {

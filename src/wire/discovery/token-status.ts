@@ -104,13 +104,13 @@ export interface StatusSigned {
 
 /** The response to an edit of a DNS token. */
 export interface MemberChange {
-  /** What has happened to the member. */
+  /** The effect of the edit on the member. */
   readonly change: "added" | "moved" | "unchanged" | "removed";
   /** The member's name. */
   readonly name: string;
   /** The peer URL that etcd reads from the SRV records, or did until the removal. */
   readonly published_url: string;
-  /** What to do in the cluster, which the edit has not changed. */
+  /** The steps that remain for the cluster, because the edit only changes DNS. */
   readonly steps: readonly string[];
 }
 

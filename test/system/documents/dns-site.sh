@@ -35,12 +35,20 @@ kill() {
   builtin kill "$@"
 }
 
-# A write that is in flight when its member or the leader is killed may fail.
+# Repeats a write that a learner has rejected, as etcd's client does from 3.6 on, but no other write.
+put_key() {
+  local output
+  until output=$(ETCDCTL_COMMAND_TIMEOUT=5s etcdctl put $1 x 2>&1); do
+    echo "$output" >> writes.log
+    [[ $output == *"rpc not supported for learner"* ]] || return
+  done
+}
+
 start_writes() {
   touch writing acknowledged failed
   for ((n = 0; ; n++)); do
     [ -e writing ] || break
-    if ETCDCTL_COMMAND_TIMEOUT=5s etcdctl put load/$n x &>> writes.log; then echo load/$n >> acknowledged; else echo load/$n >> failed; fi
+    if put_key load/$n; then echo load/$n >> acknowledged; else echo load/$n >> failed; fi
     sleep 0.2
   done &
 }
@@ -49,11 +57,12 @@ stop_writes() {
   rm writing
 }
 
+# The guide stops members five times, and each stop may fail the write that is in flight.
 check_writes() {
   local lost acknowledged failed
   lost=$(comm -23 <(sort acknowledged) <(etcdctl get --prefix --keys-only load/ | sort) | wc -l)
   acknowledged=$(wc -l < acknowledged)
   failed=$(wc -l < failed)
   echo "$acknowledged acknowledged, $failed failed, $lost lost" | tee -a "${TRANSCRIPT:-/dev/null}" > writes.txt
-  if ((lost == 0 && acknowledged > 20 * (failed + 1))); then echo no acknowledged write is lost; else cat writes.txt; fi
+  if ((lost == 0 && failed <= 5 && acknowledged > 100)); then echo no acknowledged write is lost; else cat writes.txt; fi
 }

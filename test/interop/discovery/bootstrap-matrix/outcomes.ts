@@ -1,4 +1,4 @@
-/** What can happen to three founders and a fourth machine. Each function plays one outcome, and fails on any other. */
+/** The outcomes for three founders and a fourth machine. Each function plays one of them, and fails on any other. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
