@@ -1,81 +1,49 @@
-/** A test file's path decides its tier, and each project's name begins with its tier. See "Tests" in CONTRIBUTING.md. */
+/** A test's folder says what it needs, and so decides its project. See "Tests" in CONTRIBUTING.md. */
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { TestReporter } from "./scripts/test-reporter.ts";
 import { TestSequencer } from "./scripts/test-sequencer.ts";
 
-const NOT_QUICK = "test/{stress,interop,system,conventions}/**";
-/** These files measure or change their whole process, so other files must not share it. */
-const ISOLATED = "test/**/*.isolated.test.ts";
-/** These files replace a module, which requires Vite's loader. */
-const MOCKED = "test/**/*.mocked.test.ts";
-/** The quick tests in which members elect a leader in real time. */
-const CLUSTERS = ["test/main.test.ts"];
+/** These files take too long for `npm test`. */
+const SLOW = "test/{unit,sim}/**/*.slow.test.ts";
+/** These files measure or change their whole process, or replace a module, so other files must not share the process. */
+const ISOLATED = "test/unit/**/*.isolated.test.ts";
+const CONVENTIONS = "test/unit/conventions/*.test.ts";
 
-/**
- * These system tests install, build packages, run a browser or flood a server. That would starve another file's cluster
- * until it holds an election, so they run one at a time.
- */
-const ALONE = [
-  "test/system/{attacks,browser,consumers}/*.test.ts",
-  "test/system/documents/{machines,moment,recording,routine,server,workstation}.test.ts",
-  "test/system/fresh-clone.test.ts",
+/** The service's tests that depend on the store. They run a second time with the registry in etcd. */
+const BOTH_STORES = [
+  "test/unit/cli/commands/serve.*",
+  "test/unit/discovery/{clusters,dns-expiry,incremental-transfer,torture}.*",
+  "test/unit/discovery/{service,v3}/*.test.ts",
+  "test/unit/discovery/access/access.*",
+  "test/unit/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,members,new,pages,signed,status,token}.test.ts",
+  "test/unit/discovery/http/console/console.*",
+  "test/unit/discovery/registry/registry.*",
+  "test/unit/discovery/rules/refused-registrations.*",
+  "test/unit/fuzz/*.test.ts",
+  "test/e2e/discovery/{conformance,discovery-v3,dns-cluster,lost-registry,token-bootstrap,token-restart}.*",
+  "test/e2e/discovery/dns/secondaries.*",
 ];
-
-/** The stress and system tests that CI runs: the agent simulator, one whole life of a cluster, the README, and the packages. */
-const SMOKE = {
-  simulator: ["test/stress/sim/agent-first-seeds.test.ts", "test/stress/sim/scenarios/*.test.ts"],
-  cluster: ["test/system/replacement/whole-life.test.ts"],
-  alone: ["test/system/documents/{install,readme}.test.ts", "test/system/package.test.ts"],
-};
-
-/** The service's tests that depend on the store. They run a second time with the registry in etcd, but not in the quick tier. */
-const BOTH_STORES = {
-  stress: [
-    "test/stress/{fuzz,torture}/*.test.ts",
-    "test/stress/discovery/{clusters,dns-expiry,incremental-transfer}.test.ts",
-  ],
-  interop: [
-    "test/discovery/{service,v3}/**/*.test.ts",
-    "test/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,members,new,pages,signed,status,token}.test.ts",
-    "test/discovery/access/access.test.ts",
-    "test/discovery/registry/registry.test.ts",
-    "test/discovery/rules/refused-registrations.test.ts",
-    "test/stress/discovery/{service/*,http/console/console}.test.ts",
-    "test/stress/commands/serve.test.ts",
-    "test/interop/discovery/{conformance,dns-cluster,token-bootstrap}.test.ts",
-  ],
-  system: [
-    "test/interop/discovery/**/{discovery-v3,secondaries,token-restart}.test.ts",
-    "test/system/interop/discovery/lost-registry.test.ts",
-  ],
-};
 
 const CORES = availableParallelism();
 
-/**
- * Projects with the same order share their workers, and begin when the previous ones have ended. A stage with clusters
- * has at most one worker per core, because members that miss their heartbeats hold elections that no test asked for.
- */
+/** The projects of a stage share their workers, and begin when the previous stage has ended. */
 const STAGES = {
   // The extra worker uses the time in which another waits for a timer or the disk.
-  quick: { order: 0, maxWorkers: CORES + 1, testTimeout: 60_000 },
-  clusters: { order: 1, maxWorkers: CORES, testTimeout: 60_000 },
-  stress: { order: 2, maxWorkers: CORES, testTimeout: 180_000 },
-  interop: { order: 3, maxWorkers: CORES, testTimeout: 180_000 },
-  // Some of these tests follow a cluster for minutes, or install quorate from scratch.
-  system: { order: 3, maxWorkers: CORES, testTimeout: 360_000 },
-  alone: { order: 4, maxWorkers: 1, testTimeout: 360_000 },
+  quick: { sequence: { groupOrder: 1 }, maxWorkers: CORES + 1, testTimeout: 60_000 },
+  // Members that miss their heartbeats hold elections that no test asked for, so these get one worker per core.
+  programs: { sequence: { groupOrder: 2 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
+  // An installation, a package build or a browser would starve another file's cluster.
+  alone: { sequence: { groupOrder: 3 }, maxWorkers: 1, maxConcurrency: 2, testTimeout: 360_000 },
 };
+
+/** Gives each file its own process, in which `vi.mock` works. */
+const OWN_PROCESS = { isolate: true, experimental: { viteModuleRunner: false } };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
 
-function project(
-  name: string,
-  { order, maxWorkers, testTimeout }: (typeof STAGES)[keyof typeof STAGES],
-  include: string[],
-  options: Options = {},
-): TestProjectInlineConfiguration {
+function project(name: string, include: string[], options: Options): TestProjectInlineConfiguration {
   return {
     test: {
       name,
@@ -91,9 +59,6 @@ function project(
       unstubEnvs: true,
       // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
       env: { GOGC: "400", GOMAXPROCS: "1" },
-      maxWorkers,
-      sequence: { groupOrder: order },
-      testTimeout,
       hookTimeout: 60_000,
       expect: { poll: { timeout: 45_000 } },
       ...options,
@@ -101,59 +66,27 @@ function project(
   };
 }
 
-const { quick, clusters, stress, interop, system, alone } = STAGES;
-const programs = { maxConcurrency: 2 };
-const etcdStore = { ...programs, globalSetup: "test/support/store-server.ts" };
+// With the compile cache, only the first worker that loads a source file strips its types.
+process.env["NODE_COMPILE_CACHE"] = join(import.meta.dirname, ".cache/compile");
+
+const { quick, programs, alone } = STAGES;
 
 export default defineConfig({
   test: {
+    globalSetup: "test/support/build-if-outdated.ts",
     reporters: [new TestReporter()],
     silent: "passed-only",
     sequence: { sequencer: TestSequencer },
     projects: [
+      project("unit", ["test/unit/**/*.test.ts"], { ...quick, exclude: [SLOW, ISOLATED, CONVENTIONS] }),
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
-      project("quick-examples", clusters, ["examples/*.test.ts"], {
-        isolate: true,
-        experimental: {},
-        setupFiles: [],
-      }),
-      project("quick-clusters", clusters, CLUSTERS),
-      project("quick-isolated", quick, [ISOLATED], { exclude: [NOT_QUICK], isolate: true }),
-      project("quick-mocked", quick, [MOCKED], { exclude: [NOT_QUICK], isolate: true, experimental: {} }),
-      project("quick-sim", quick, ["test/sim/**/*.test.ts"]),
-      project("quick-unit", quick, ["test/**/*.test.ts"], {
-        exclude: [NOT_QUICK, ISOLATED, MOCKED, ...CLUSTERS, "test/sim/**"],
-      }),
-
-      project("stress", stress, ["test/stress/**/*.test.ts"], {
-        exclude: [MOCKED, ...SMOKE.simulator],
-        isolate: true,
-      }),
-      // These share the interop tier's workers, because its tests often leave a core idle.
-      project("stress-smoke", interop, SMOKE.simulator),
-      project("stress-mocked", stress, ["test/stress/**/*.mocked.test.ts"], {
-        isolate: true,
-        experimental: {},
-      }),
-      project("stress-etcd-store", stress, BOTH_STORES.stress, { ...etcdStore, isolate: true }),
-
-      project("interop", interop, ["test/interop/**/*.test.ts"], programs),
-      project("interop-etcd-store", interop, BOTH_STORES.interop, etcdStore),
-
-      project("system", system, ["test/system/**/*.test.ts"], {
-        ...programs,
-        exclude: [...ALONE, ...SMOKE.cluster, ...SMOKE.alone, MOCKED],
-      }),
-      project("system-mocked", system, ["test/system/**/*.mocked.test.ts"], {
-        isolate: true,
-        experimental: {},
-      }),
-      project("system-etcd-store", system, BOTH_STORES.system, etcdStore),
-      project("system-smoke", system, SMOKE.cluster),
-      project("system-alone", alone, ALONE, { maxConcurrency: 1 }),
-      project("system-alone-smoke", alone, SMOKE.alone, { maxConcurrency: 1 }),
-
-      project("conventions", quick, ["test/conventions/*.test.ts"]),
+      project("isolated", [ISOLATED, "examples/*.test.ts"], { ...programs, isolate: true, experimental: {} }),
+      project("conventions", [CONVENTIONS], quick),
+      project("slow", [SLOW], { ...programs, ...OWN_PROCESS }),
+      project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
+      project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, ...OWN_PROCESS }),
+      project("etcd-store", BOTH_STORES, { ...programs, globalSetup: "test/support/store-server.ts" }),
+      project("release", ["test/release/**/*.test.ts"], alone),
     ],
   },
 });

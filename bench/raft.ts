@@ -12,7 +12,7 @@ import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import { EntryType, NO_BYTES } from "#raft/message.ts";
 import { RawNode } from "#raft/raw-node.ts";
-import { SILENT } from "#test/raft/support/silent-logger.ts";
+import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
 
 const IDS = [1n, 2n, 3n];
 /** Entries kept for lagging followers, as in etcd. The log is compacted when it has twice this number. */

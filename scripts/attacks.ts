@@ -1,12 +1,12 @@
-/** `npm run attacks`: runs the attacks of test/system/attacks and prints their effect on an ordinary client. */
+/** `npm run attacks`: runs the attacks of test/rigs/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
+import type { Attack, Limits } from "#test/rigs/attacks/attack.ts";
+import { ATTACKS } from "#test/rigs/attacks/catalog.ts";
+import { ATTACK_NAMES, type Row, Rows } from "#test/rigs/attacks/rows.ts";
+import { listDelays } from "#test/rigs/attacks/runner.ts";
 import { sumTally, type Tally } from "#test/support/lab/rig/measure.ts";
 import { runInLab } from "#test/support/lab/rig/run.ts";
-import type { Attack, Limits } from "#test/system/attacks/attack.ts";
-import { ATTACKS } from "#test/system/attacks/catalog.ts";
-import { ATTACK_NAMES, type Row, Rows } from "#test/system/attacks/rows.ts";
-import { listDelays } from "#test/system/attacks/runner.ts";
 import { runScript } from "./run-main.ts";
 
 const LIMITS: Limits = { medianRatio: 3, extraMedianMs: 0, extraWorstMs: 250, megabytes: 500 };

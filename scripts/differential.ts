@@ -1,21 +1,21 @@
 /**
  * `npm run differential -- --api v3 --seed 7 --requests 5000`: sends the same generated requests to a real etcd and
  * another server, and exits with 1 if a response differs. The reference is etcd 3.4 for v2
- * (test/interop/v2/differential) and etcd 3.5 for v3 (test/interop/v3/differential).
+ * (test/e2e/node/v2/differential) and etcd 3.5 for v3 (test/e2e/node/v3/differential).
  */
 
 import { UsageError } from "#lib/errors.ts";
 import { integer, text } from "#lib/flags/flags.ts";
-import { ETCD_35, QUORATE } from "#test/interop/v2/differential/known.ts";
-import { DifferenceError, type KnownDifference } from "#test/interop/v2/differential/lockstep.ts";
-import { type RunOptions, runDifferential } from "#test/interop/v2/differential/run.ts";
-import { startServer } from "#test/interop/v2/differential/servers.ts";
+import { ETCD_35, QUORATE } from "#test/e2e/node/v2/differential/known.ts";
+import { DifferenceError, type KnownDifference } from "#test/e2e/node/v2/differential/lockstep.ts";
+import { type RunOptions, runDifferential } from "#test/e2e/node/v2/differential/run.ts";
+import { startServer } from "#test/e2e/node/v2/differential/servers.ts";
 import {
   runGenerated,
   shrink,
   DifferenceError as V3DifferenceError,
-} from "#test/interop/v3/differential/run.ts";
-import { openPair } from "#test/interop/v3/differential/servers.ts";
+} from "#test/e2e/node/v3/differential/run.ts";
+import { openPair } from "#test/e2e/node/v3/differential/servers.ts";
 import { type EtcdBinaries, etcd34, etcd35, type Found, quorateNode } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { runScript, type ScriptValues } from "./run-main.ts";

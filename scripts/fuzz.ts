@@ -1,10 +1,10 @@
 /**
- * `npm run fuzz -- --minutes N`: runs the fuzzers of test/stress/fuzz in turn, with a new seed for each round. The first finding
+ * `npm run fuzz -- --minutes N`: runs the fuzzers of test/unit/fuzz in turn, with a new seed for each round. The first finding
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
 import { choice, integer } from "#lib/flags/flags.ts";
-import { FUZZERS } from "#test/stress/fuzz/fuzzers.ts";
+import { FUZZERS } from "#test/unit/fuzz/fuzzers.ts";
 import { runScript, type ScriptValues } from "./run-main.ts";
 
 const FLAGS = {

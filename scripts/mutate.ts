@@ -34,22 +34,22 @@ const FLAGS = {
   },
 } as const;
 
-/** Tests that exercise a folder from outside, in addition to the folders of the same name in test/ and test/stress/. */
+/** Tests that exercise a folder from outside, in addition to the folders of the same name in test/ and test/unit/. */
 const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "src/discovery/rules": [
-    "test/discovery/http/{cluster-health,custom-keys,idempotency,signed,signed-only,status,token}.test.ts",
-    "test/discovery/service/{create-once,expiry,service}.test.ts",
-    "test/stress/discovery/service/storage-limit.test.ts",
+    "test/unit/discovery/http/{cluster-health,custom-keys,idempotency,signed,signed-only,status,token}.test.ts",
+    "test/unit/discovery/service/{create-once,expiry,service}.test.ts",
+    "test/unit/discovery/service/storage-limit.slow.test.ts",
   ],
   "src/discovery/access": [
-    "test/discovery/http/{long-poll,new}.test.ts",
-    "test/stress/discovery/http/client-limit.test.ts",
+    "test/unit/discovery/http/{long-poll,new}.test.ts",
+    "test/unit/discovery/http/client-limit.slow.test.ts",
   ],
   "src/discovery/service": [
-    "test/discovery/access/access.test.ts",
-    "test/discovery/http/{idempotency,long-poll,pages,signed,status,token}.test.ts",
+    "test/unit/discovery/access/access.test.ts",
+    "test/unit/discovery/http/{idempotency,long-poll,pages,signed,status,token}.test.ts",
   ],
-  "src/wire/signed": ["test/discovery/http/{cluster-health,signed}.test.ts"],
+  "src/wire/signed": ["test/unit/discovery/http/{cluster-health,signed}.test.ts"],
 };
 
 await runMain("mutate", (argv) => {
@@ -134,7 +134,7 @@ function listDefaultTests(target: string): string[] {
   let mirror = target.replace(/^src/, "test");
   while (!existsSync(mirror)) mirror = dirname(mirror);
   const more = Object.entries(MORE_TESTS).filter(([folder]) => `${target}/`.startsWith(`${folder}/`));
-  return [mirror, mirror.replace(/^test/, "test/stress"), ...more.flatMap(([, paths]) => paths)];
+  return [mirror, mirror.replace(/^test/, "test/unit"), ...more.flatMap(([, paths]) => paths)];
 }
 
 /** Lists the test files under these paths, except for those that need a process or a loader of their own. */

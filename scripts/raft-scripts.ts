@@ -4,8 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import type { Difference } from "#test/raft/support/datadriven.ts";
-import { ENVIRONMENTS } from "#test/raft/support/environments.ts";
+import type { Difference } from "#test/unit/raft/support/datadriven.ts";
+import { ENVIRONMENTS } from "#test/unit/raft/support/environments.ts";
 import {
   findScripts,
   hasReference,
@@ -13,7 +13,7 @@ import {
   REFERENCE_ABSENT,
   REFERENCE_SCRIPTS,
   runFile,
-} from "#test/raft/support/script-files.ts";
+} from "#test/unit/raft/support/script-files.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 

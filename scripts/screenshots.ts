@@ -6,11 +6,11 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
+import { tourConsole } from "#test/release/browser/support/console-tour.ts";
+import { tourNode } from "#test/release/browser/support/node-tour.ts";
+import { tourService } from "#test/release/browser/support/service-tour.ts";
 import { findProgram, quorateNode } from "#test/support/lab/binaries.ts";
 import { Lab } from "#test/support/lab/lab.ts";
-import { tourConsole } from "#test/system/browser/support/console-tour.ts";
-import { tourNode } from "#test/system/browser/support/node-tour.ts";
-import { tourService } from "#test/system/browser/support/service-tour.ts";
 
 const [folder] = process.argv.slice(2);
 if (folder?.startsWith("-") === true) {

@@ -1,10 +1,10 @@
 /** `npm run soak`: runs one of the fault rigs for a long time, and exits with 1 if a check fails. See docs/internals/testing.md. */
 import { boolean, choice, integer, list, text } from "#lib/flags/flags.ts";
+import { soakPublic } from "#test/rigs/attacks/public/soak.ts";
+import { soakNodes } from "#test/rigs/node-faults/soak.ts";
+import { soakRegistry } from "#test/rigs/registry-faults/launch.ts";
+import { soakFleets } from "#test/rigs/replacement/soak.ts";
 import { QUORATE } from "#test/support/lab/binaries.ts";
-import { soakPublic } from "#test/system/attacks/public/soak.ts";
-import { soakNodes } from "#test/system/node-faults/soak.ts";
-import { soakRegistry } from "#test/system/registry-faults/launch.ts";
-import { soakFleets } from "#test/system/replacement/soak.ts";
 import { runScript } from "./run-main.ts";
 
 const FLAGS = {
@@ -27,7 +27,7 @@ const FLAGS = {
     ),
     api: choice("What the load asks for", ["v2", "v3"], "v2"),
     story: choice(
-      "What happens to them: see test/system/node-faults/v3/mixed-scenario.ts",
+      "What happens to them: see test/rigs/node-faults/v3/mixed-scenario.ts",
       ["faults", "life"],
       "faults",
     ),

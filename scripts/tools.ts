@@ -10,8 +10,7 @@ export function runTool(name: string, args: readonly string[]): number {
   const done = spawnSync(join(root, "node_modules/.bin", name), args, {
     cwd: root,
     stdio: "inherit",
-    // With the compile cache, only the first process that loads a source file strips its types.
-    env: { ...process.env, PATH: path, NODE_COMPILE_CACHE: join(root, ".cache/compile") },
+    env: { ...process.env, PATH: path },
     shell: process.platform === "win32",
   });
   return done.status ?? 1;

@@ -1,9 +1,9 @@
 /** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
 import { randomInt } from "node:crypto";
 import { choice, integer } from "#lib/flags/flags.ts";
-import type { Ledger } from "#test/stress/torture/ledger.ts";
-import { torture } from "#test/stress/torture/torture.ts";
-import { startDirect, startOverHttp } from "#test/stress/torture/transports.ts";
+import type { Ledger } from "#test/rigs/torture/ledger.ts";
+import { torture } from "#test/rigs/torture/torture.ts";
+import { startDirect, startOverHttp } from "#test/rigs/torture/transports.ts";
 import { runInLab } from "#test/support/lab/rig/run.ts";
 import { runScript } from "./run-main.ts";
 

@@ -26,5 +26,5 @@ function start(node) {
   });
 }
 
-// The tests always build.
+// The tests build by themselves.
 setUp({ needsBuild: file !== "scripts/test.ts" }).then(start, exitWithError);

@@ -41,7 +41,7 @@ jobs:
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
       # These tests of the stress tier depend most on the version of Node.
-      - run: npm test -- test/stress/{lib,wire,commands/serve,node/member}
+      - run: npm test -- test/unit/{lib,wire,commands/serve,node/member}
 
   stress:
     runs-on: ubuntu-24.04

@@ -10,7 +10,7 @@ import { APPEND_THREAD, type Entry, isLocalThread, type Message, type NodeId } f
 import type { Raft } from "#raft/raft.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready } from "#raft/ready.ts";
-import { SILENT } from "../raft/support/silent-logger.ts";
+import { SILENT } from "../unit/raft/support/silent-logger.ts";
 import type { Violation } from "./checkers/checker.ts";
 import { applyChange, isSameMembership, type Membership, toConfState, toMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";

@@ -5,7 +5,7 @@
 
 import { LEAVE_JOINT } from "#raft/conf.ts";
 import { type Message, MessageType } from "#raft/message.ts";
-import { describeMessage } from "../raft/support/script-text.ts";
+import { describeMessage } from "../unit/raft/support/script-text.ts";
 import { Violation } from "./checkers/checker.ts";
 import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";

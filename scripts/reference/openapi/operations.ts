@@ -1,6 +1,6 @@
 /**
- * Describes the routes of src/discovery/http/app.ts. test/conventions/openapi.test.ts fails for a route without an entry or an entry
- * without a route, and test/stress/discovery/http/openapi.test.ts for a parameter, header or response that differs from the real one.
+ * Describes the routes of src/discovery/http/app.ts. test/unit/conventions/openapi.test.ts fails for a route without an entry or an entry
+ * without a route, and test/unit/discovery/http/openapi.slow.test.ts for a parameter, header or response that differs from the real one.
  */
 
 import {

@@ -7,7 +7,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
- * The charge for each long-lived thing, in bytes. `test/stress/memory` measures them, and fails if one is too low or
+ * The charge for each long-lived thing, in bytes. `test/unit/memory` measures them, and fails if one is too low or
  * much too high.
  */
 export const SIZES = {

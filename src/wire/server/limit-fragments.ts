@@ -33,7 +33,7 @@ const buckets = new WeakMap<Socket, TokenBucket>();
  *
  * Node internals: `push` and `_dump`. No public event reports the fragments of an unread body.
  * Measured on Node 26: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547.
- * `test/discovery/http/floods.test.ts` fails if they change.
+ * `test/unit/discovery/http/floods.test.ts` fails if they change.
  */
 export function limitFragments(body: Readable, socket: Socket, limit: FragmentLimit): void {
   const push = body.push.bind(body);

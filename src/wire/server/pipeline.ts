@@ -40,7 +40,7 @@ export function admitPipelined(socket: Socket, outgoing: ServerResponse): boolea
 /**
  * Node internal: makes the parser fail at the next request. Destroying the socket does not stop it from building
  * thousands more from the current chunk. Measured on Node 26: 2,400 pipelined requests cost 2 ms of CPU instead of 77.
- * `test/discovery/http/floods.test.ts` fails if this stops working.
+ * `test/unit/discovery/http/floods.test.ts` fails if this stops working.
  */
 function stopParser({ parser }: Socket & { readonly parser?: { onIncoming: () => number } | null }): void {
   if (parser) parser.onIncoming = () => -1;

@@ -82,7 +82,7 @@ export class TlsAcceptor {
     if (secret === undefined) return;
     this.#secrets.set(socket, secret);
     // Node internal: without this, Node closes the connection before we can send the alert that tells the client why.
-    // `#authorize` rejects the client instead. `test/stress/node/member/node-tls.test.ts` expects the alert.
+    // `#authorize` rejects the client instead. `test/unit/node/member/node-tls.slow.test.ts` expects the alert.
     Object.assign(socket, { _rejectUnauthorized: false });
   }
 
@@ -142,7 +142,7 @@ export class TlsAcceptor {
 const ignore = (): void => undefined;
 /**
  * The TCP socket under a TLS socket. Node internal: a TLS server has no public link between the two, and alerts and
- * shutdown need it. `test/stress/wire/server/listener.test.ts` fails if `_parent` changes.
+ * shutdown need it. `test/unit/wire/server/listener.slow.test.ts` fails if `_parent` changes.
  */
 export function getTcpSocket(socket: Socket): Socket {
   return (socket as Socket & { readonly _parent?: Socket | null })._parent ?? socket;

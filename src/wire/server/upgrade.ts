@@ -28,7 +28,7 @@ function wantsWebSocket({ method, headers }: IncomingMessage): boolean {
  * Passes upgrade requests to `serve` like ordinary requests.
  *
  * Node internals: an upgrade comes without a response object, so we attach one with the undocumented `assignSocket` and
- * `detachSocket`. `test/wire/server/upgrade.test.ts` fails if they change.
+ * `detachSocket`. `test/unit/wire/server/upgrade.test.ts` fails if they change.
  * @param server Created with `CHOOSES_UPGRADES`.
  */
 export function serveUpgrades(

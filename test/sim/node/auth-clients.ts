@@ -1,6 +1,6 @@
 /** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
 import type { RequestOutcome } from "#node/replica/effects.ts";
-import type { Log } from "#test/linearizability/v3/check.ts";
+import type { Log } from "#test/support/linearizability/v3/check.ts";
 import {
   administer,
   checkGrants,
@@ -9,7 +9,7 @@ import {
   ROOT,
   type Step,
   type StepResult,
-} from "#test/linearizability/v3/grants.ts";
+} from "#test/support/linearizability/v3/grants.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { NodeEnvironment } from "./environment.ts";

@@ -11,9 +11,9 @@ import type { DiskWrite, Effect, RequestOutcome, TicketOutcome } from "#node/rep
 import { Replica } from "#node/replica/replica.ts";
 import type { Now, PeerConnections, StoredState } from "#node/replica/replica-options.ts";
 import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "#raft/message.ts";
-import { describeMessage } from "#test/raft/support/script-text.ts";
-import { SILENT } from "#test/raft/support/silent-logger.ts";
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
+import { describeMessage } from "#test/unit/raft/support/script-text.ts";
+import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
 import { Violation } from "../checkers/checker.ts";
 import type { Crash, FaultTarget } from "../faults.ts";
 import { TICK } from "../scenario.ts";

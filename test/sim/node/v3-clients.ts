@@ -8,7 +8,7 @@ import { computeKvHash } from "#etcd/storage/hashes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { RequestOutcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";
-import { drawCall, FOLDERS, getRangeEnd, isRead } from "#test/linearizability/v3/calls.ts";
+import { drawCall, FOLDERS, getRangeEnd, isRead } from "#test/support/linearizability/v3/calls.ts";
 import {
   checkOperations,
   checkWatch,
@@ -16,10 +16,10 @@ import {
   type Operation,
   type Outcome,
   type Watched,
-} from "#test/linearizability/v3/check.ts";
-import { GUARDED, GUEST, WRITER } from "#test/linearizability/v3/grants.ts";
-import type { Call, Change } from "#test/linearizability/v3/keyspace.ts";
-import { decodeText, responseToOutcome, toV3Request } from "#test/linearizability/v3/requests.ts";
+} from "#test/support/linearizability/v3/check.ts";
+import { GUARDED, GUEST, WRITER } from "#test/support/linearizability/v3/grants.ts";
+import type { Call, Change } from "#test/support/linearizability/v3/keyspace.ts";
+import { decodeText, responseToOutcome, toV3Request } from "#test/support/linearizability/v3/requests.ts";
 import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";

@@ -1,5 +1,5 @@
 /** Runs one seed of the registry simulator: clients under faults, then a calm period, and then all front ends must agree. */
-import { getTokenLabel } from "#test/discovery/support/token-label.ts";
+import { getTokenLabel } from "#test/unit/discovery/support/token-label.ts";
 import { type SimFailure, type SimResult, toFailure } from "../run.ts";
 import { Clients, DOMAIN } from "./clients.ts";
 import { check } from "./ledger.ts";

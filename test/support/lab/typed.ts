@@ -1,4 +1,4 @@
-/** Extracts commands, their expected output, and files from documents. See test/system/documents/README.md. */
+/** Extracts commands, their expected output, and files from documents. See test/release/guides/README.md. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 

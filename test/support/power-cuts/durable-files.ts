@@ -42,10 +42,10 @@ import {
   OLD_CLUSTER,
   openDisk,
   storeMember,
-} from "#test/agent/backup/jobs/stored-machine.ts";
-import { collectBytes } from "#test/agent/backup/memory-destination.ts";
-import { report } from "#test/discovery/support/signed-messages.ts";
-import { buildEntry, buildWalOptions, METADATA } from "#test/etcd/wal/support/logs.ts";
+} from "#test/unit/agent/backup/jobs/stored-machine.ts";
+import { collectBytes } from "#test/unit/agent/backup/memory-destination.ts";
+import { report } from "#test/unit/discovery/support/signed-messages.ts";
+import { buildEntry, buildWalOptions, METADATA } from "#test/unit/etcd/wal/support/logs.ts";
 import { writeNewFile, writePrivateFile } from "#wire/pki/key-files.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import { formatId } from "#wire/proto/member-id.ts";

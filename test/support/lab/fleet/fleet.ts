@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { toMemberCommand } from "#test/interop/agent/under-join.ts";
+import { toMemberCommand } from "#test/e2e/agent/under-join.ts";
 import {
   type EtcdBinaries,
   type Found,

@@ -1,0 +1,127 @@
+/** Real etcd that has booted from a DNS token, with the tools that an operator uses on it, and across an upgrade. */
+import { spawnSync } from "node:child_process";
+import { symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { containing, runDoctor } from "#test/e2e/cli/doctor/examine.ts";
+import { etcd35, type Found, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
+import { type Member, PATIENT, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
+import { ROOT } from "#test/unit/cli/support/command.ts";
+
+const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
+const SPARE = "10.0.1.13";
+const ENDPOINT = "http://10.0.1.10:2379";
+const MEMBERS = `size=3&${ADDRESSES.map((address, at) => `member=infra${at}=http://${address}:2380`).join("&")}`;
+
+/** Version 0.5.0, which named its members' hosts after the IDs that it had predicted. */
+const OLD_COMMIT = "b7cddfca";
+const oldCommit: Found<string> =
+  spawnSync("git", ["cat-file", "-e", OLD_COMMIT], { cwd: ROOT }).status === 0
+    ? { type: "found", value: OLD_COMMIT }
+    : { type: "missing", reason: "this clone lacks the history of version 0.5.0", isOptional: true };
+
+/** Returns a program that runs the sources of a commit with this clone's dependencies. */
+async function checkOut(lab: Lab, commit: string): Promise<string> {
+  await lab.ok("sh", ["-c", 'git -C "$0" archive --prefix=old/ "$1" | tar -x', ROOT, commit]);
+  symlinkSync(join(ROOT, "node_modules"), join(lab.dir, "old/node_modules"));
+  const program = join(lab.dir, "old-quorate");
+  writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${lab.dir}/old/src/main.ts" "$@"\n`, {
+    mode: 0o755,
+  });
+  return program;
+}
+
+async function openSite(context: TestContext) {
+  const [lab, [, etcd]] = openLab(context, requireBoth(namespaces, etcd35));
+  const place = await openNamespace(lab, { addresses: [...ADDRESSES, SPARE], nameserver: "127.0.0.1" });
+  let members: readonly Member[] = [];
+  return {
+    lab,
+    serve: (binary = QUORATE) =>
+      Quorate.start(lab, {
+        binary,
+        place,
+        flags: ["--dns-allow-domain=example.com"],
+        port: 8087,
+        dns: "127.0.0.1:53",
+      }),
+    /** Starts the members, or kills and restarts them. Each is only ready once it has reached a leader. */
+    startAll: async (domain: string, addresses = ADDRESSES): Promise<void> => {
+      await Promise.all(members.map(({ program }) => program.stop("SIGKILL")));
+      const options = { place, clientPort: 2379, peerPort: 2380, flags: ["--discovery-srv", domain] };
+      members = await Promise.all(
+        addresses.map((host, at) => startMember(lab, etcd, { name: `infra${at}`, host, ...options })),
+      );
+      await waitUntilReady(members);
+    },
+    etcdctl: (...args: string[]) =>
+      lab.ok(etcd.etcdctl, ["--endpoints", ENDPOINT, ...PATIENT[3], ...args], { place }),
+    quorate: (...args: string[]) => lab.run(QUORATE, args, { place }),
+    doctor: (...args: string[]) => runDoctor(lab, args, { place }),
+  };
+}
+
+test.concurrent("a cluster that booted from the names of 0.5.0 restarts after the upgrade, and after an edit", async (context) => {
+  const { lab, serve, startAll, etcdctl } = await openSite(context);
+  const old = await serve(await checkOut(lab, requireFound(context, oldCommit)));
+  const url = await old.newToken(MEMBERS);
+  const domain = await old.fetchDomain(url);
+  await startAll(domain);
+  await etcdctl("put", "greeting", "hello");
+  const peerUrl = /infra2, (http:\/\/[0-9a-f]+\.dns\S+),/.exec(await etcdctl("member", "list"))?.[1];
+
+  await old.program.stop("SIGTERM");
+  const service = await serve();
+  await startAll(domain);
+
+  const moved = await service.curl("-XPUT", `-durl=http://${SPARE}:2380`, `${url}/members/infra2`);
+  expect(JSON.parse(moved)).toMatchObject({ change: "moved", published_url: peerUrl });
+  await service.restart("SIGKILL");
+  await startAll(domain, ADDRESSES.with(2, SPARE));
+  expect(await etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
+});
+
+test.concurrent("doctor compares a DNS token with its cluster, and adopt leaves the members their names", async (context) => {
+  const { serve, startAll, etcdctl, quorate, doctor } = await openSite(context);
+  const service = await serve();
+  const domain = "e.example.com";
+  const url = await service.newToken(`${MEMBERS}&domain=${domain}`);
+  await startAll(domain);
+  expect(await quorate("ctl", "--dial-timeout=60s", `--discovery=${url}`, "put", "a", "b")).toMatchObject({
+    output: "OK\n",
+  });
+  expect(await doctor("--", "etcd", `--discovery=${url}`)).toHaveProperty("token_needs_srv");
+
+  await quorate("token", "set-member", url, `infra3=http://${SPARE}:2380`);
+  await quorate("token", "remove-member", url, "infra2");
+  const difference = expect.stringMatching(
+    /infra3.e.example.com:2380 is not a member; infra2 .*has no record/,
+  ) as string;
+  expect(await doctor(domain)).toMatchObject({ srv_outdated: difference });
+  expect(await doctor(url)).toMatchObject({ srv_outdated: difference });
+  await quorate("token", "remove-member", url, "infra3");
+  await quorate("token", "set-member", url, "infra2=http://10.0.1.12:2380");
+  expect(await doctor(url)).toEqual({});
+  expect(await quorate("status", url)).toMatchObject({
+    code: 0,
+    output: containing("http://10.0.1.12:2380"),
+  });
+
+  const adopt = ["adopt", `--endpoints=${ENDPOINT}`, `--server=${service.url}`];
+  expect(await quorate(...adopt)).toMatchObject({
+    code: 0,
+    output: containing(`still depend on names that this token does not publish: infra0.${domain}, `),
+  });
+  await service.curl("-XDELETE", url);
+  expect(await quorate(...adopt, `--domain=${domain}`)).toMatchObject({
+    code: 2,
+    output: containing("would leave the members' names without addresses"),
+  });
+  // The guide that the error names says to create the token again.
+  await service.newToken(`${MEMBERS}&domain=${domain}`);
+  await startAll(domain);
+  expect(await etcdctl("get", "--print-value-only", "a")).toBe("b");
+});

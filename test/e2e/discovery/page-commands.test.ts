@@ -1,0 +1,114 @@
+/** Pastes the commands from a token's page into shells, in a clone whose `bin` is not on the PATH. */
+import { dirname } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { paste, signalGroup } from "#test/support/lab/paste.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { Quorate, type QuorateOptions } from "#test/support/lab/quorate.ts";
+
+/** The ports of a system etcd, of `quorate up` and of the README. */
+const OCCUPY = `for (const port of [2379, 2389, 2399, 12379, 22379, 32379].flatMap((port) => [port, port + 1]))
+  require("net").createServer((socket) => socket.destroy()).listen(port, () => port === 32380 && console.log("occupied"))`;
+
+interface Workstation {
+  readonly service: Quorate;
+  /** Returns the first command after the given labels on a token's page. */
+  readonly copy: (url: string, ...labels: string[]) => Promise<string>;
+  readonly run: (text: string, shell?: string) => Program;
+  /** Runs a command to its end, and returns its output. */
+  readonly output: (text: string) => Promise<string>;
+}
+
+async function openWorkstation(
+  context: TestContext,
+  options: QuorateOptions,
+  nameserver: string,
+): Promise<Workstation> {
+  const [lab, [, [etcd]]] = openLab(context, requireBoth(namespaces, requireBoth(etcd35, quorateNode)));
+  const place = await openNamespace(lab, { addresses: ["10.0.1.10", "10.0.1.11"], nameserver });
+  const service = await Quorate.start(lab, { place, ...options });
+  const env = { PATH: `${dirname(etcd.etcd)}:${process.env["PATH"]}` };
+  const run = (text: string, shell = "bash"): Program => paste(lab, text, { place, env, shell });
+  return {
+    service,
+    run,
+    async copy(url, ...labels) {
+      const page = await service.curl("-H", "Accept: text/html", url);
+      const [, command = ""] =
+        new RegExp(`${labels.join(".*?")}.*?<pre[^>]*><code>(.*?)</code>`, "s").exec(page) ?? [];
+      return command.replaceAll("&#39;", "'").replaceAll("&quot;", '"').replaceAll("&amp;", "&");
+    },
+    async output(text) {
+      const program = run(text);
+      await program.waitForExit();
+      return program.output;
+    },
+  };
+}
+
+test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use", async (context) => {
+  const { service, copy, run, output } = await openWorkstation(
+    context,
+    { dns: "127.0.0.1:8053" },
+    "127.0.0.9",
+  );
+  await run(`exec '${process.execPath}' -e '${OCCUPY}'`).waitForOutput(/occupied/);
+  // A token selects its ports, so fixed tokens cannot collide by chance.
+  const [first, second] = ["a", "b"].map((name) => `${service.url}/v2/keys/discovery/${name}`) as [
+    string,
+    string,
+  ];
+  for (const url of [first, second]) await service.curl("-X", "PUT", "-d", "value=3", `${url}/_config/size`);
+  const createDnsToken = await copy(first, ">DNS SRV<");
+  const check = async (url: string, client: string): Promise<void> => {
+    // `quorate up` suggests this variable.
+    const checked = await output(
+      `export ETCDCTL_ENDPOINTS=127.0.0.1:2379\n${await copy(url, `>${client}<`)}`,
+    );
+    expect(checked).toMatch(/^(?:\S+ is healthy.*\n){3}OK\n$/);
+    expect(await output(await copy(url, "Find the members in DNS"))).toMatch(/^(?:0 0 \d{5} \S+\n){3}$/);
+  };
+  const startMembers = async (url: string, shell: string, ...labels: string[]): Promise<Program[]> => {
+    const commands = await Promise.all([1, 2, 3].map((n) => copy(url, ...labels, `>local${n}<`)));
+    const members = commands.map((command) => run(command, shell));
+    for (const member of members) await member.waitForOutput(READY);
+    return members;
+  };
+  const pasted = [
+    ...(await startMembers(first, "bash", ">quorate node<")),
+    ...(await startMembers(second, "sh", ">etcd 3.5 and older<")),
+  ];
+  await check(first, "quorate ctl");
+  await check(second, "etcdctl");
+  for (const program of pasted) signalGroup(program, "SIGINT");
+  for (const program of pasted) await program.waitForExit();
+
+  // These members have the same names, and must not find the data of the earlier ones.
+  const listed = /http\S+/.exec(await output(createDnsToken))?.[0] ?? "";
+  await startMembers(listed, "zsh", ">DNS SRV<", ">quorate node<");
+  await check(listed, "quorate ctl");
+});
+
+test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
+  const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
+  const { service, copy, run } = await openWorkstation(context, options, "127.0.0.1");
+
+  const listed = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
+  const byDns = await copy(listed, ">DNS SRV<");
+  expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
+  await run(byDns).waitForOutput(READY);
+  const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
+  await run(await copy(local, ">DNS SRV<", ">etcd<")).waitForOutput(READY);
+
+  // The command's first address is one that only a real network card has.
+  const byToken = (await copy(await service.newToken("size=1"), ">etcd 3.6 and newer<")).replace(
+    /^IP=.*$/m,
+    "IP=10.0.1.11",
+  );
+  await run(byToken.replace(",http://127.0.0.1:2379", "").replace("etcd", "bin/quorate node")).waitForOutput(
+    READY,
+  );
+});

@@ -1,0 +1,67 @@
+/**
+ * Kills, pauses and partitions members and fills their disks under v3 load: keys, transactions, leases, watches,
+ * compactions and permission changes. The history must be linearizable, and all members must end up equal. `npm run
+ * soak -- --api v3` runs this for longer, and `v3-mixed.test.ts` covers replacing members.
+ */
+import { expect, test } from "vitest";
+import { disturbCluster, type FaultReport } from "#test/rigs/node-faults/faults.ts";
+import { createSeededFlags } from "#test/rigs/node-faults/v3/flags.ts";
+import { OPERATIONS_MIN, runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
+
+const SECONDS = 12;
+
+function runUnderFaults(cluster: Cluster, seed: number): Promise<FaultReport> {
+  const disturb = (): Promise<unknown> => disturbCluster(cluster, seed, AbortSignal.timeout(SECONDS * 1000));
+  return runV3Faults(cluster, { seed, clients: 6 }, disturb);
+}
+
+test.concurrent("three quorate nodes stay linearizable under v3 load with kills, pauses and partitions", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const { operations } = await runUnderFaults(
+    await Cluster.found(lab, [node, node, node], { flags: createSeededFlags(1) }),
+    1,
+  );
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("two quorate nodes and an etcd stay linearizable under v3 load with faults", async (context) => {
+  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const { operations } = await runUnderFaults(
+    await Cluster.found(lab, [node, node, etcd], { flags: createSeededFlags(2) }),
+    2,
+  );
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("a single node stays linearizable under v3 load while it is killed repeatedly", async (context) => {
+  const [lab, node] = openLab(context, quorateNode);
+  const cluster = await Cluster.found(lab, [node], { flags: createSeededFlags(3) });
+  const { operations } = await runV3Faults(cluster, { seed: 3, clients: 3 }, async () => {
+    for (const member of [...cluster.members, ...cluster.members, ...cluster.members])
+      await cluster.restart(member);
+  });
+  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+});
+
+test.concurrent("a node with a full disk stops with a clear error, and catches up once there is space", async (context) => {
+  const [lab, [node]] = openLab(context, requireBoth(quorateNode, smallDisks));
+  // The first log segment preallocates 64 MB, so it is a snapshot or the database that runs out of space.
+  const disk = await openSmallDisk(lab, "90m");
+  const cluster = await Cluster.found(lab, [node, node, node], { flags: createSeededFlags(4), disk });
+  await runV3Faults(cluster, { seed: 4, clients: 3 }, async () => {
+    const [full, ...others] = cluster.members;
+    if (full === undefined) throw new Error("an empty cluster");
+    await disk.fill();
+    // Only the load writes until the node stops, because it may be the leader and take some writes with it.
+    expect(await full.program.waitForExit()).toMatchObject({ code: 1 });
+    expect(full.program.output).toMatch(/no space left on device|ENOSPC|the disk is full/);
+    await cluster.fill(others, 500, "without-it");
+    await disk.empty();
+    await cluster.restart(full);
+    expect(await cluster.waitForSameTree()).toContain("without-it-499");
+  });
+});

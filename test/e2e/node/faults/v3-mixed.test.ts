@@ -1,0 +1,33 @@
+/**
+ * quorate nodes and etcd 3.5 in one cluster, under v3 load and v2 writes. Members are replaced until all are of the
+ * other kind, and back again. Each kind leads and receives the other's snapshots, and all must end with the same keys,
+ * leases, users and trees. etcd 3.4 retains 5000 entries and takes too long here:
+ * `npm run soak -- --api v3 --story life --members 3.4,quorate,quorate`.
+ */
+import { expect, test } from "vitest";
+import { getLoadFlags } from "#test/rigs/node-faults/v3/flags.ts";
+import { replace, runMixedScenario } from "#test/rigs/node-faults/v3/mixed-scenario.ts";
+import { runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
+import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+
+/** The scenario is long. */
+const TIMEOUT_MS = 360_000;
+
+test("an etcd cluster is replaced member by member with quorate nodes under load, and back", {
+  timeout: TIMEOUT_MS,
+}, async (context) => {
+  const [lab, [theirs, ours]] = openLab(context, requireBoth(etcd35, quorateNode));
+  const cluster = await Cluster.found(lab, [theirs, theirs, theirs], { flags: getLoadFlags });
+  await runV3Faults(cluster, { seed: 1, clients: 3 }, async () => {
+    for (const leaving of cluster.members) {
+      await replace(lab, cluster, leaving, ours);
+      if (cluster.filterByKind(theirs).length > 0) await runMixedScenario(lab, cluster, [ours, theirs]);
+    }
+    expect(cluster.members.map(({ kind }) => kind)).toEqual([ours, ours, ours]);
+    for (const leaving of cluster.members) await replace(lab, cluster, leaving, theirs);
+  });
+  for (const member of cluster.members) await cluster.put(member, `/last/${member.name}`, "last-word");
+  expect(await cluster.waitForSameTree()).toContain("last-word");
+});

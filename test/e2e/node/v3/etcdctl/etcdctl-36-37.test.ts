@@ -1,0 +1,71 @@
+/** Runs the scripts with etcd 3.6 and 3.7, then with a quorate node as the server, then with `quorate ctl` as the client. */
+import { dirname, join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { startHostedCtl } from "#test/e2e/cli/ctl/host.ts";
+import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo, requireBoth } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { getReferenceTranscript, keepCommonOutput, pairTranscripts } from "./compare.ts";
+import { CTL_36 } from "./known.ts";
+import { type CommandOutput, readScripts, runScript, type Script, scripts } from "./session.ts";
+
+const SCRIPTS_36 = [...scripts.filter(({ name }) => name !== "snapshot"), ...readScripts("scripts-36")];
+const sharedCtl = shareAcrossTests(startHostedCtl);
+
+const withTools = (script: Script, { etcd }: EtcdBinaries, more = {}): Script => ({
+  ...script,
+  variables: { ETCDUTL: join(dirname(etcd), "etcdutl"), ...more },
+});
+
+/** The output that docs/reference/etcd-3.6-3.7.md lists as different. */
+const LISTED = [
+  /^Warning: Keys between .*\n/gm,
+  /^(?:Usage:|NAME:|Run 'etcdctl --help')[^]*?(?=^\(exit)/gm,
+  /rpc error: code = \w+ desc = (?=.*\n\(exit 5\))/g,
+];
+
+/** Go's protobuf library doubles this space in some builds of etcdctl, to keep its text format unstable on purpose. */
+const RANDOM_SPACE = /(?<=^memberID:\S+ ) (?=alarm:)/gm;
+
+function toComparable(typed: CommandOutput): CommandOutput {
+  const { command, printed } = keepCommonOutput(typed);
+  return {
+    command,
+    printed: [...LISTED, RANDOM_SPACE].reduce((rest, text) => rest.replaceAll(text, ""), printed),
+  };
+}
+
+describe.for([
+  ["3.6", etcd36, SCRIPTS_36],
+  ["3.7", etcd37, [...SCRIPTS_36, ...readScripts("scripts-37")]],
+] as const)("version %s", ([minor, found, all]) => {
+  describe("node", () => {
+    test.concurrent.for(all)("matches etcd on the etcdctl script $name", async (script, context) => {
+      const [lab, [etcd, node]] = openLab(context, requireBoth(found, pinQuorateTo(minor)));
+      const [theirs, own] = await Promise.all([
+        getReferenceTranscript(lab, etcd, withTools(script, etcd)),
+        runScript(lab, "ours", node, etcd.etcdctl, withTools(script, etcd)),
+      ]);
+      const { expected, actual } = pairTranscripts(script, theirs, own, []);
+      expect(actual).toBe(expected);
+    });
+  });
+
+  describe("ctl", () => {
+    test.concurrent.for(all)("prints the same as etcdctl for the script $name", async (script, context) => {
+      const [lab, etcd] = openLab(context, found);
+      const pinned = withTools(script, etcd, { ETCDCTL_OUTPUT_VERSION: minor });
+      const [theirs, own] = await Promise.all([
+        getReferenceTranscript(lab, etcd, withTools(script, etcd)),
+        runScript(lab, "ctl", { ...etcd, version: `${etcd.version}-ctl` }, await sharedCtl(lab), pinned),
+      ]);
+      const { expected, actual } = pairTranscripts(
+        script,
+        theirs.map(toComparable),
+        own.map(toComparable),
+        CTL_36,
+      );
+      expect(actual).toBe(expected);
+    });
+  });
+});

@@ -1,0 +1,317 @@
+/** The attacker's mix of traffic. Together, the rates come to more than its bandwidth. */
+
+import { randomBytes, randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { isIPv6, type Socket } from "node:net";
+import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
+import { must } from "#lib/assert.ts";
+import { frame, HELLO } from "#test/unit/wire/grpc/support/frames.ts";
+import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";
+import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { EVENTS, PAGE } from "../floods/flood.ts";
+import { createResponseReader } from "../floods/response-reader.ts";
+import {
+  buildHttpRequest,
+  buildSrvQuery,
+  encodeGets,
+  encodeWatchCalls,
+  formatLargeMember,
+  NO_WINDOW,
+  toMembersRange,
+} from "../requests.ts";
+import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
+import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
+
+export interface Tactic {
+  readonly perSecond: number;
+  /** The most calls of `act` that may be unfinished. Most are a little above one of the service's limits. */
+  readonly openMax: number;
+  readonly act: (client: AttackerClient) => Promise<unknown>;
+}
+
+/** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
+const CREATOR = ATTACKER_NETWORKS - 1;
+const SHARED_TOKENS = 12;
+const LARGE_MEMBERS = 32;
+/** Enough tokens to get past the limits for each token. */
+const IDLE_TOKENS_MAX = 100;
+/** The sockets of all tactics but the long polls. */
+const OTHER_SOCKETS = 13_500;
+const SLOW_READER_MS = 60_000;
+/** A whole TLS record with the first bytes of a ClientHello that claims to have 65,535. */
+const UNFINISHED_HANDSHAKE = Buffer.from("16030100060100ffff0303", "hex");
+const YEAR_MS = 365 * 86_400_000;
+
+const pick = <T>(list: readonly T[]): T => must(list[randomInt(list.length)], () => "the list is empty");
+const makeId = (): string => randomBytes(7).toString("hex").replace(/^0/, "1");
+/** Each new connection comes from another address. */
+const pickAddress = (): string => pickAttackerAddress(randomInt(ATTACKER_NETWORKS), randomInt(65_536));
+/** Requests come from few addresses of each network, so that they can reuse connections. */
+const pickSender = (first = 0, end = ATTACKER_NETWORKS): string =>
+  pickAttackerAddress(randomInt(first, end), randomInt(4));
+/** A network whose protected tokens have used up its limit cannot start a bootstrap, so the networks divide the work. */
+const pickHoarder = (): string => pickSender(0, CREATOR / 2);
+const pickFounder = (): string => pickSender(CREATOR / 2, CREATOR);
+
+async function createToken(client: AttackerClient, from: string, size: number): Promise<string | undefined> {
+  return (await client.send(from, `GET /new?size=${size}`))?.trim().slice(-32);
+}
+
+function register(client: AttackerClient, from: string, token: string): Promise<unknown> {
+  return client.send(from, `PUT /${token}/${makeId()}`, `value=${formatLargeMember(randomInt(1e9))}`);
+}
+
+function post(client: AttackerClient, from: string, key: TokenKey, message: Unsigned): Promise<unknown> {
+  return client.send(from, `POST /${key.token}?signed`, JSON.stringify(key.sign(message)));
+}
+
+/** Sends a request now and at every interval, which keeps the connection open. */
+function keepRequesting(
+  client: AttackerClient,
+  socket: Socket,
+  protocol: "http" | "dns",
+  request: Uint8Array,
+): void {
+  const timer = setInterval(() => socket.write(request), protocol === "http" ? 60_000 : 8000);
+  const read = createResponseReader(
+    protocol,
+    (status) => client.count(status),
+    () => undefined,
+  );
+  socket.on("data", read).on("close", () => clearInterval(timer));
+  socket.write(request);
+}
+
+/** Returns a request, several times in a row. */
+function buildRequest(route: string, times: number): Buffer {
+  return Buffer.concat(Array.from({ length: times }, () => buildHttpRequest(route, "", { Host: HOST })));
+}
+
+function sendOnce(client: AttackerClient, to: 443 | "http/1.1", bytes: Buffer): Promise<void> {
+  return client.hold(pickAddress(), to, (socket) => socket.write(bytes));
+}
+
+/** Starts HTTP/2 with these frames, and keeps the connection open. */
+function holdHttp2(client: AttackerClient, ...frames: readonly Buffer[]): Promise<void> {
+  return client.hold(pickAddress(), "h2", (socket) => {
+    socket.write(Buffer.concat([HELLO, ...frames]));
+    // The service pings only a silent connection, so the frame arrives alone.
+    socket.on("data", (chunk: Buffer) => {
+      if (chunk.length === 17 && chunk[3] === FrameType.ping)
+        socket.write(frame(FrameType.ping, FrameFlag.ack, 0, chunk.subarray(9)));
+    });
+  });
+}
+
+/** Creates the tokens that make requests expensive, and returns the tactics by name. */
+export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Record<string, Tactic>>> {
+  const shared: string[] = [];
+  const describeFailure = (): string => `the attacker could not prepare: ${[...setup.outcomes].join(" ")}`;
+  for (let at = 0; at < SHARED_TOKENS; at++) {
+    const token = must(
+      await createToken(setup, pickAttackerAddress(CREATOR, at), at === 0 ? 9 : 1),
+      describeFailure,
+    );
+    for (let member = 0; member < (at === 0 ? LARGE_MEMBERS : 1); member++)
+      await register(setup, pickHoarder(), token);
+    shared.push(token);
+  }
+  const [large] = shared;
+  const idle = [...shared];
+  const domain = must(await setup.send(pickSender(), `GET /${large}?domain`), describeFailure).trim();
+  const makeQuery = (): Buffer =>
+    buildSrvQuery(pick([domain, `${randomBytes(16).toString("hex")}.d.${HOST}`]), 1);
+  const udpSockets = Array.from({ length: ATTACKER_NETWORKS }, (_, network) => {
+    const from = pickAttackerAddress(network, 0);
+    return {
+      socket: createSocket(isIPv6(from) ? "udp6" : "udp4").bind(0, from),
+      to: getServiceAddress(from),
+    };
+  });
+  const holdRequest = (
+    client: AttackerClient,
+    to: 80 | "http/1.1",
+    route: string,
+    headers = {},
+  ): Promise<void> =>
+    client.hold(pickAddress(), to, (socket) =>
+      keepRequesting(client, socket, "http", buildHttpRequest(route, "", { Host: HOST, ...headers })),
+    );
+
+  return {
+    "large bootstraps": {
+      perSecond: 50,
+      openMax: 200,
+      async act(client) {
+        const from = pickFounder();
+        const token = await createToken(client, from, 1);
+        if (token !== undefined) await register(client, from, token);
+      },
+    },
+    "unused tokens": {
+      perSecond: 20,
+      openMax: 100,
+      async act(client) {
+        const token = await createToken(client, pickHoarder(), 9);
+        if (token !== undefined && idle.length < IDLE_TOKENS_MAX) idle.push(token);
+      },
+    },
+    "large proxies": {
+      perSecond: 3,
+      openMax: 20,
+      act: (client) => register(client, pickHoarder(), pick(shared)),
+    },
+    "signed reports": {
+      perSecond: 15,
+      openMax: 100,
+      act(client) {
+        const urls = { peerUrls: ["http://a.test:2380"], clientUrls: ["http://a.test:2379"] };
+        const members = [{ id: makeId(), name: "a", isLearner: false, ...urls }];
+        const report = {
+          size: 9,
+          time: Date.now(),
+          clusterId: makeId(),
+          generation: 1,
+          sequence: 1,
+          members,
+        };
+        return post(client, pickHoarder(), new TokenKey(), { purpose: "report", ...report });
+      },
+    },
+    "signed tombstones": {
+      perSecond: 15,
+      openMax: 100,
+      async act(client) {
+        const from = pickHoarder();
+        const key = new TokenKey();
+        const time = Date.now();
+        const created = await post(client, from, key, {
+          purpose: "descriptor",
+          size: 1,
+          time,
+          foundUntil: time + YEAR_MS,
+        });
+        if (created !== undefined) await post(client, from, key, { purpose: "deletion", time });
+      },
+    },
+    "expensive pages": {
+      perSecond: 150,
+      openMax: 200,
+      act(client) {
+        const path = pick([
+          `/${large}`,
+          `/${pick(shared)}?status`,
+          `/docs/search?q=cluster+membr+${makeId()}`,
+          "/",
+        ]);
+        return client.send(pickSender(), `GET ${path}`, "", PAGE.headers);
+      },
+    },
+    "malformed forms": {
+      perSecond: 4,
+      openMax: 20,
+      act: (client) => client.send(pickSender(), "POST /new", "%ff&".repeat(16_000)),
+    },
+    "guessed keys": {
+      perSecond: 50,
+      openMax: 100,
+      act: (client) =>
+        client.send(pickSender(), "GET /admin/tokens", "", { Authorization: `Bearer ${makeId()}` }),
+    },
+    "TLS handshakes": {
+      perSecond: 30,
+      openMax: 200,
+      act: (client) => client.hold(pickAddress(), "http/1.1", (socket) => socket.destroy()),
+    },
+    "connections that end at once": {
+      perSecond: 1000,
+      openMax: 300,
+      act: (client) => client.hold(pickAddress(), 443, (socket) => socket.resetAndDestroy()),
+    },
+    "silent connections": {
+      perSecond: 200,
+      openMax: 2000,
+      act: (client) => client.hold(pickAddress(), 443, () => undefined),
+    },
+    "idle connections to port 80": {
+      perSecond: 50,
+      openMax: 1000,
+      act: (client) => holdRequest(client, 80, "GET /"),
+    },
+    "long polls": {
+      perSecond: 150,
+      openMax: Math.min(20_000, ATTACKER_SOCKETS_MAX - OTHER_SOCKETS),
+      act: (client) => holdRequest(client, "http/1.1", `GET /${pick(idle)}?wait=true&recursive=true`),
+    },
+    "100 long polls over HTTP/2": {
+      perSecond: 3,
+      openMax: 200,
+      act: (client) => holdHttp2(client, encodeGets(`/${pick(idle)}?wait=true&recursive=true`)),
+    },
+    "30 requests behind a long poll": {
+      perSecond: 15,
+      openMax: 1000,
+      act: (client) =>
+        sendOnce(client, "http/1.1", buildRequest(`GET /${pick(idle)}?wait=true&recursive=true`, 31)),
+    },
+    "slow readers": {
+      perSecond: 2,
+      openMax: 200,
+      act: (client) =>
+        client.hold(pickAddress(), "http/1.1", (socket) => {
+          socket.pause().write(buildRequest(`GET /${large}`, 30));
+          // A paused socket does not notice that the service has closed it.
+          socket.setTimeout(SLOW_READER_MS, () => socket.destroy());
+        }),
+    },
+    "slow readers over HTTP/2": {
+      perSecond: 0.5,
+      openMax: 100,
+      act: (client) => holdHttp2(client, NO_WINDOW, encodeGets(`/${large}`)),
+    },
+    "unfinished handshakes": {
+      perSecond: 30,
+      openMax: 400,
+      act: (client) => sendOnce(client, 443, UNFINISHED_HANDSHAKE),
+    },
+    "unfinished requests": {
+      perSecond: 15,
+      openMax: 500,
+      act: (client) =>
+        sendOnce(client, "http/1.1", buildHttpRequest("POST /new", "a".repeat(2000), {}).subarray(0, -1)),
+    },
+    // A TLS connection keeps a buffer the size of its largest response.
+    "idle after a large response": {
+      perSecond: 20,
+      openMax: 1300,
+      act: (client) => holdRequest(client, "http/1.1", `GET /${large}`),
+    },
+    "live pages": {
+      perSecond: 40,
+      openMax: 2100,
+      act: (client) => holdRequest(client, "http/1.1", `GET /${pick(shared)}`, EVENTS.headers),
+    },
+    "connections with 100 watches": {
+      perSecond: 10,
+      openMax: 1100,
+      act: (client) => holdHttp2(client, encodeWatchCalls(100, toMembersRange(pick(idle)))),
+    },
+    "DNS over TCP": {
+      perSecond: 60,
+      openMax: 2100,
+      act: (client) =>
+        client.hold(pickAddress(), 53, (socket) =>
+          keepRequesting(client, socket, "dns", toDnsFrame(makeQuery())),
+        ),
+    },
+    "DNS over UDP": {
+      perSecond: 1500,
+      openMax: 1000,
+      act(client) {
+        const { socket, to } = pick(udpSockets);
+        client.count("sent");
+        return new Promise((resolve) => socket.send(makeQuery(), 53, to, resolve));
+      },
+    },
+  };
+}

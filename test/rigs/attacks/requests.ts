@@ -1,0 +1,70 @@
+/** Builds the bytes that attacks send. */
+
+import { encode } from "dns-packet";
+import { FORM } from "#test/support/lab/rig/http.ts";
+import { data, HELLO, headers, httpHeaders, message, settings } from "#test/unit/wire/grpc/support/frames.ts";
+import { Setting } from "#wire/grpc/http2/http2.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+
+/** After these HTTP/2 settings, the server may not send the body of any response. */
+export const NO_WINDOW = settings([Setting.initialWindowSize, 0]);
+
+/** Returns the start of an HTTP/2 connection on which the responses to these frames stay unread. */
+export const encodeUnread = (...frames: readonly Buffer[]): Buffer =>
+  Buffer.concat([HELLO, NO_WINDOW, ...frames]);
+
+/** The frames of `count` gRPC calls with the same message, on streams `firstId`, `firstId + 2` and so on. */
+export function encodeGrpcCalls(count: number, method: string, payload: Uint8Array, firstId = 1): Buffer {
+  const list = httpHeaders("POST", `/etcdserverpb.${method}`, "content-type", "application/grpc");
+  const isUnary = method !== "Watch/Watch";
+  const ids = Array.from({ length: count }, (_, at) => at * 2 + firstId);
+  return Buffer.concat(ids.flatMap((id) => [headers(id, list), data(id, message(payload), isUnary)]));
+}
+
+/** Returns as many requests as the service allows on one HTTP/2 connection. */
+export function encodeGets(path: string): Buffer {
+  const list = httpHeaders("GET", path);
+  return Buffer.concat(Array.from({ length: 100 }, (_, at) => headers(2 * at + 1, list, true)));
+}
+
+export function toFolderRange(folder: string): { key: Buffer; rangeEnd: Buffer } {
+  return { key: Buffer.from(`${folder}/`), rangeEnd: Buffer.from(`${folder}0`) };
+}
+
+export const toMembersRange = (token = ""): ReturnType<typeof toFolderRange> =>
+  toFolderRange(`/_etcd/registry/${token}/members`);
+
+export function encodeWatch(fields: Partial<rpc.WatchCreateRequest>): Uint8Array {
+  return rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest: rpc.newWatchCreateRequest(fields) }));
+}
+
+export function encodeWatchCalls(count: number, fields: Partial<rpc.WatchCreateRequest>): Buffer {
+  return encodeGrpcCalls(count, "Watch/Watch", encodeWatch(fields));
+}
+
+/** @param route Such as `GET /about`. The default type of a body is a form. */
+export function buildHttpRequest(
+  route: string,
+  body: string | Uint8Array,
+  fields: Readonly<Record<string, string>>,
+): Buffer {
+  const bytes = Buffer.from(body);
+  const described = { ...FORM, "Content-Length": bytes.length };
+  const all = { Host: "localhost", ...(bytes.length > 0 && described), ...fields };
+  const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\r\n`);
+  return Buffer.concat([Buffer.from(`${route} HTTP/1.1\r\n${lines.join("")}\r\n`), bytes]);
+}
+
+export function buildSrvQuery(domain: string, id: number): Buffer {
+  const name = `_etcd-server._tcp.${domain}`;
+  return encode({ type: "query", id, questions: [{ type: "SRV", name }] });
+}
+
+export const LONG_DOMAIN = `${`${"d".repeat(56)}.`.repeat(4)}test`;
+
+/** Returns a registration with a long name and 16 long peer URLs, which takes 8 KB. */
+export function formatLargeMember(member: number): string {
+  const name = `m${member}`.padEnd(250, "n");
+  const urls = Array.from({ length: 16 }, (_, at) => `http://m${member}u${at}.${LONG_DOMAIN}:2380`);
+  return urls.map((url) => `${name}=${url}`).join(",");
+}

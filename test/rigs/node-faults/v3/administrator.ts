@@ -1,0 +1,90 @@
+/** Enables auth, and then grants and revokes a permission under load, as `grants.ts` expects. */
+
+import { buildCall, type RpcCall } from "#test/e2e/node/v3/differential/rpcs.ts";
+import { pause } from "#test/support/lab/rig/time.ts";
+import {
+  administer,
+  type Grant,
+  ROOT,
+  type Step,
+  type StepResult,
+} from "#test/support/linearizability/v3/grants.ts";
+import { encodeText } from "#test/support/linearizability/v3/requests.ts";
+import { createSeededRandom, type Random } from "#test/support/random.ts";
+import {
+  encodeAuthEnableRequest,
+  encodeAuthRoleAddRequest,
+  encodeAuthRoleDeleteRequest,
+  encodeAuthRoleGrantPermissionRequest,
+  encodeAuthUserAddRequest,
+  encodeAuthUserGrantRoleRequest,
+  encodeAuthUserRevokeRoleRequest,
+  encodeRangeRequest,
+  newRangeRequest,
+} from "#wire/proto/gen/rpc.ts";
+import { sendAs } from "./calls.ts";
+import type { History } from "./client.ts";
+import type { Members } from "./members.ts";
+
+const REST_MS = 800;
+const AGAIN_MS = 20;
+
+export class Administrator {
+  /** Auth is enabled once this has an entry. */
+  readonly grants: Grant[] = [];
+  readonly #members: Members;
+  readonly #random: Random;
+  readonly #steps: Generator<Step, never, StepResult>;
+
+  constructor(members: Members, history: History, seed: number) {
+    this.#members = members;
+    this.#random = createSeededRandom(seed);
+    this.#steps = administer(() => history.tick(), this.grants);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    for (let step = this.#steps.next().value; !signal.aborted; ) {
+      if (step.type === "pause") await pause(this.#random.below(REST_MS), signal);
+      const stepResult: StepResult =
+        step.type === "pause" ? { type: "unknown" } : await this.#send(toRequest(step), signal);
+      step = this.#steps.next(stepResult).value;
+    }
+  }
+
+  async #send(request: RpcCall, signal: AbortSignal): Promise<StepResult> {
+    while (!signal.aborted) {
+      const reply = await sendAs(this.#random.pick(this.#members.all), ROOT, request);
+      if (reply.type === "notDone") {
+        await pause(AGAIN_MS);
+        continue;
+      }
+      if (reply.type !== "answered") return reply;
+      const { header } = reply.message as { readonly header: { readonly revision: number } };
+      return { type: "done", revision: header.revision };
+    }
+    return { type: "unknown" };
+  }
+}
+
+function toRequest(step: Exclude<Step, { type: "pause" }>): RpcCall {
+  switch (step.type) {
+    case "readRevision":
+      return buildCall("range", encodeRangeRequest, newRangeRequest({ key: encodeText("nothing") }));
+    case "authUserAdd":
+      return buildCall("userAdd", encodeAuthUserAddRequest, step.request);
+    case "authRoleAdd":
+      return buildCall("roleAdd", encodeAuthRoleAddRequest, step.request);
+    case "authRoleGrantPermission":
+      return buildCall("roleGrantPermission", encodeAuthRoleGrantPermissionRequest, step.request);
+    case "authUserGrantRole":
+      return buildCall("userGrantRole", encodeAuthUserGrantRoleRequest, step.request);
+    case "authUserRevokeRole":
+      return buildCall("userRevokeRole", encodeAuthUserRevokeRoleRequest, step.request);
+    case "authRoleDelete":
+      return buildCall("roleDelete", encodeAuthRoleDeleteRequest, step.request);
+    case "authEnable":
+      return buildCall("authEnable", encodeAuthEnableRequest, step.request);
+    default:
+      return step satisfies never;
+  }
+}

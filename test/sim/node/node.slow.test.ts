@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { Report } from "#test/sim/report.ts";
+import { NODE_STATES } from "./coverage.ts";
+import { runNodeSeed } from "./run.ts";
+
+/** A slice of what `npm run sim` runs. The rarest state, a member that applies its own removal, occurs 7 times in it. */
+const SEEDS = 300;
+
+test(`${SEEDS} node simulations have no violation, and cover every fault and state`, () => {
+  const report = new Report(NODE_STATES);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const outcome = runNodeSeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of nodes --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = { ...report.faults.counts, ...report.states.counts };
+  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+});
+
+test("the node simulation gives the same run for the same seed", () => {
+  for (const seed of [3, 77_777]) {
+    const once = runNodeSeed(seed);
+    const again = runNodeSeed(seed, 10);
+    expect(again.hash).toBe(once.hash);
+    expect(again.steps).toBe(once.steps);
+    expect(again.lines.length).toBeGreaterThan(0);
+  }
+  expect(runNodeSeed(1).hash).not.toBe(runNodeSeed(2).hash);
+});

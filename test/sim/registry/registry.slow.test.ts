@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import { Report } from "#test/sim/report.ts";
+import { runRegistrySeed } from "./run.ts";
+import { REGISTRY_FAULTS, REGISTRY_STATES } from "./world.ts";
+
+/** A slice of what `npm run sim` runs. */
+const SEEDS = 60;
+
+test(`${SEEDS} registry simulations have no violation, and cover every fault and state`, {
+  timeout: 300_000,
+}, async () => {
+  const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const outcome = await runRegistrySeed(seed);
+    expect(outcome.failure, `replay: npm run sim -- --of registry --seed ${seed} --trace`).toBeUndefined();
+    report.add(outcome);
+  }
+  const counts = { ...report.faults.counts, ...report.states.counts };
+  expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
+});
+
+test("the registry simulation gives the same run for the same seed", async () => {
+  const { hash } = await runRegistrySeed(3);
+  expect((await runRegistrySeed(3, 10)).hash).toBe(hash);
+  expect((await runRegistrySeed(4)).hash).not.toBe(hash);
+});

@@ -1,0 +1,103 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
+import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { EntryType } from "#raft/message.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { openV3 } from "#test/support/v3-state.ts";
+import {
+  buildCompare,
+  buildPut,
+  buildRange,
+  buildTxn,
+  putOp,
+} from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { loadSnapshot } from "#test/unit/etcd/state/support/v3-model.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import {
+  AlarmAction,
+  AlarmType,
+  CompareTarget,
+  decodeRangeResponse,
+  encodeRangeResponse,
+  newAuthUserAddRequest,
+  newRequestOp,
+} from "#wire/proto/gen/rpc.ts";
+import { type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
+
+async function build(history: History, revision = 2e12) {
+  const { location: source } = await storeMember(history);
+  const target = { dataDir: createTemporaryFolder(), walDir: "" };
+  const leftIds = await buildCluster({
+    source,
+    target,
+    workFolder: createTemporaryFolder(),
+    cluster: NEW_CLUSTER,
+    revision,
+  });
+  const { kv, alarms } = openV3(loadSnapshot(readFileSync(join(target.dataDir, "member/snap/db"))));
+  const { kvs } = decodeRangeResponse(encodeRangeResponse(kv.range(buildRange("\0", "\0"))));
+  const keys = (kvs as KeyValue[]).map(({ key }) => decodeLatin1(key));
+  return { keys, leftIds, revision: kv.revision, alarms: alarms.get(AlarmType.none) };
+}
+
+test("uncommitted transactions see the revisions that they would have seen in the old cluster", async () => {
+  const isThird = buildCompare("b", { target: CompareTarget.mod, modRevision: 3 });
+  const built = await build({
+    applied: [{ put: buildPut("a") }],
+    pending: [{ put: buildPut("b") }, { txn: buildTxn([putOp("c")], [isThird]) }],
+  });
+  expect(built).toMatchObject({ keys: ["a", "b", "c"], revision: 2e12 });
+});
+
+test("a new cluster has no alarm and no unfinished join, but remembers who has left", async () => {
+  const built = await build({
+    applied: [{ put: buildPut(JOIN_LOCK_KEY) }],
+    pending: [
+      { put: buildPut(JOIN_RECORD_KEY) },
+      { put: buildPut(LEFT_KEY, "a1") },
+      { alarm: { action: AlarmAction.activate, memberId: 1n, alarm: AlarmType.nospace } },
+      { put: buildPut("rejected for lack of space") },
+    ],
+  });
+  expect(built).toMatchObject({ keys: [LEFT_KEY], leftIds: ["a1"], alarms: [] });
+});
+
+test("a build applies no transaction with a part that its user may not perform", async () => {
+  const perm = { permType: 1, key: utf8Encode("a"), rangeEnd: utf8Encode("b") };
+  const header = { id: 1n, username: "app", authRevision: 100 };
+  const nest = (key: string) => buildTxn([newRequestOp({ requestTxn: buildTxn([putOp(key)]) })]);
+  const { keys } = await build({
+    applied: [
+      ...["root", "app"].map((name) => ({ authUserAdd: newAuthUserAddRequest({ name }) })),
+      { authUserGrantRole: { user: "root", role: "root" } },
+      { authRoleAdd: { name: "writer" } },
+      { authRoleGrantPermission: { name: "writer", perm } },
+      { authUserGrantRole: { user: "app", role: "writer" } },
+      { authEnable: {} },
+    ],
+    pending: [
+      { header, txn: nest("allowed") },
+      { header, txn: nest("forbidden") },
+      { header, txn: buildTxn([putOp("also reads", "", { prevKv: true })]) },
+    ],
+  });
+  expect(keys).toEqual(["allowed"]);
+});
+
+test("a build fails unless its revision is above that of the log's last write", async () => {
+  await expect(build({ pending: [{ put: buildPut("a") }] }, 2)).rejects.toThrow("already has revision 2");
+});
+
+test.for([
+  ["an unknown request", Uint8Array.of(0x7a, 0)],
+  ["a malformed entry", Uint8Array.of(0xff)],
+] as const)("%s in the log fails the build with advice", async ([, data]) => {
+  await expect(build({ pending: [{ type: EntryType.normal, data }] })).rejects.toMatchObject({
+    code: "unknown_entry",
+    advice: expect.stringContaining("--from") as string,
+  });
+});

@@ -1,0 +1,77 @@
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { DirectoryDestination } from "#agent/backup/destination.ts";
+import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
+import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
+import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-file.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import { createDatabase } from "../jobs/stored-machine.ts";
+import { deleteEvent, KEYS, putEvent, StoredChains, toRecord } from "./stored-chain.ts";
+
+/** Returns the revisions and the leases of the snapshot that has the pieces up to `revision`. */
+async function fetchUpTo(revision: number, keepsHistory: boolean) {
+  const location = createTemporaryFolder();
+  const stored = new StoredChains(new DirectoryDestination(location));
+  const backup = await stored.addBackup(
+    3,
+    {},
+    await createDatabase([{ put: buildPut("a") }, { put: buildPut("b") }]),
+  );
+  await stored.addPiece(backup, 3, 5, [
+    ...toRecord(4, putEvent("b", 3), putEvent("c", 4, { lease: -7n }), deleteEvent("a", 4)),
+    // After a break, the watch repeats its last revision.
+    ...toRecord(5, putEvent("c", 4), deleteEvent("a", 4), putEvent("d", 5, { lease: 8n })),
+    ...encodeRecord({
+      type: "lease",
+      since: 0,
+      time: 0,
+      revision: 0,
+      body: encodeLease(newLease({ id: -7n, ttl: 900 })),
+    }),
+  ]);
+  await stored.addPiece(backup, 6, 7, toRecord(7, deleteEvent("d", 6), putEvent("a", 7)));
+  const folder = createTemporaryFolder();
+  const file = join(folder, "snapshot.db");
+  await fetchBackup({
+    location,
+    keys: KEYS,
+    name: backup.name,
+    file,
+    reach: { revision, bytes: 0 },
+    keepsHistory,
+  });
+  await checkSnapshot(file);
+  expect(readdirSync(folder)).toEqual(["snapshot.db"]);
+  return readDatabaseFile(file, (database) => ({
+    revisions: Array.from(
+      database.revisions(),
+      ({ main, sub, isTombstone, value }) =>
+        `${main}.${sub} ${isTombstone ? "-" : ""}${decodeLatin1(decodeKeyValue(value).key)}`,
+    ),
+    leases: database.values("lease").map((value) => `${decodeLease(value).id}: ${decodeLease(value).ttl} s`),
+  }));
+}
+
+test("each event up to the revision is appended once, and a key's lease exists even if its TTL is unknown", async () => {
+  expect(await fetchUpTo(5, true)).toEqual({
+    revisions: ["2.0 a", "3.0 b", "4.0 c", "4.1 -a", "5.0 d"],
+    leases: ["8: 60 s", "-7: 900 s"],
+  });
+});
+
+test("a new lease is left out once its keys are deleted", async () => {
+  expect((await fetchUpTo(6, true)).leases).toEqual(["-7: 900 s"]);
+});
+
+test("without the history, only the last revision of each changed key remains", async () => {
+  expect((await fetchUpTo(7, false)).revisions).toEqual(["3.0 b", "4.0 c", "7.0 a"]);
+});
+
+test("a revision that the pieces do not reach is an error", async () => {
+  await expect(fetchUpTo(8, true)).rejects.toMatchObject({ code: "backup_missing" });
+});

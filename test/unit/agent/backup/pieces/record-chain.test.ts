@@ -1,0 +1,115 @@
+/** The recorder against a scripted member. test/e2e/agent/recovery/histories.test.ts uses real ones. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test, vi } from "vitest";
+import { readRecords } from "#agent/backup/pieces/piece-format.ts";
+import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
+import { BackupError } from "#agent/rules/backups/backup-status.ts";
+import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { encodeWatchResponse, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
+import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
+import { collectBytes } from "../memory-destination.ts";
+import { encodeEvents, putEvent, START } from "./stored-chain.ts";
+
+const COMPACTED = encodeWatchResponse(newWatchResponse({ canceled: true, compactRevision: 99 }));
+
+/** A response to send, an error with which the stream breaks, or something to wait for. */
+type Step = Uint8Array | RpcError | (() => Promise<unknown>);
+
+/** Starts a chain at revision 10. The script must end it. */
+function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Promise.resolve()) {
+  const seen = {
+    watchedFrom: [] as number[],
+    pieces: [] as string[],
+    progress: [] as ChainProgress[],
+    head: 10,
+  };
+  async function* respond(): AsyncGenerator<Uint8Array> {
+    for (let step = script.shift(); step !== undefined; step = script.shift()) {
+      if (step instanceof RpcError) throw step;
+      if (typeof step === "function") await step();
+      else yield step;
+    }
+  }
+  const write = ({ createRequest }: WatchRequest): number =>
+    seen.watchedFrom.push(createRequest?.startRevision ?? 0);
+  const member = {
+    call: () =>
+      Promise.resolve({ header: { revision: seen.head, raftTerm: 2 }, raftAppliedIndex: 5, grantedTtl: 30 }),
+    stream: () => Promise.resolve(Object.assign(respond(), { write })),
+    close: () => undefined,
+  } as unknown as MemberConnection;
+  const recorder = new ChainRecorder(
+    {
+      connect: () => Promise.resolve(member),
+      onProgress: (progress) => seen.progress.push(progress),
+      store: {
+        async add(_chain, { firstRevision, revision }, content) {
+          await beforeStoring();
+          const types = Array.from(readRecords(await collectBytes(content)), ({ type }) => type);
+          seen.pieces.push(`${firstRevision}-${revision}: ${[...new Set(types)].join(" ")}`);
+        },
+      },
+    },
+    { clusterId: "c1", time: START, revision: 10, lastEntry: { term: 2, index: 0 }, intervalMs: 20 },
+  );
+  return { seen, ended: recorder.run() };
+}
+
+test("an idle cluster gets no piece, but its backup is known to be complete", async () => {
+  const { seen, ended } = record([
+    () => vi.waitUntil(() => (seen.progress.at(-1)?.completeAt ?? 0) > START, 10_000),
+    COMPACTED,
+  ]);
+  await expect(ended).rejects.toThrow("the changes after revision 10 have been compacted");
+  expect(seen.pieces).toEqual([]);
+  expect(seen.progress.at(-1)?.completeAt).toBeGreaterThan(START);
+});
+
+test("a silent watch does not count as complete while the cluster has a later revision", async () => {
+  const { seen, ended } = record([() => sleep(1500), COMPACTED]);
+  seen.head = 11;
+  await expect(ended).rejects.toThrow("compacted");
+  expect(seen.progress.at(-1)?.completeAt).toBe(START);
+});
+
+test("a broken watch goes on at its last revision, and a failed piece is stored again", async () => {
+  const failOnce = vi
+    .fn<() => Promise<void>>()
+    .mockRejectedValueOnce(new BackupError("store a piece", "denied"));
+  const { seen, ended } = record(
+    [
+      encodeEvents(putEvent("a", 10), putEvent("a", 11, { lease: 1n })),
+      new RpcError(Code.unavailable, "the connection is closed"),
+      encodeEvents(putEvent("a", 11), putEvent("a", 12), putEvent("b", 12)),
+      COMPACTED,
+    ],
+    failOnce,
+  );
+  await expect(ended).rejects.toThrow("compacted");
+  expect(seen).toMatchObject({ watchedFrom: [10, 11], pieces: ["11-11: events lease", "12-12: events"] });
+  expect(seen.progress).toContainEqual(expect.objectContaining({ problem: "cannot store a piece: denied" }));
+});
+
+test.for([
+  ["a gap", encodeEvents(putEvent("a", 12), putEvent("a", 14)), "has sent revision 14 after 12"],
+  ["a huge revision", messageTooLarge(2, 1), "the changes after revision 11 are too large"],
+  [
+    "a denial",
+    encodeWatchResponse(newWatchResponse({ canceled: true, cancelReason: "denied" })),
+    "watch: denied",
+  ],
+] as const)("%s ends the chain, but everything before it is stored", async ([, step, reason]) => {
+  const { seen, ended } = record([encodeEvents(putEvent("a", 11)), step]);
+  await expect(ended).rejects.toThrow(reason);
+  expect(seen.pieces).toEqual(["11-11: events"]);
+});
+
+test("a destination that hangs ends the chain instead of filling the memory", async () => {
+  const value = new Uint8Array(9_000_000);
+  const responses = Array.from({ length: 12 }, (_, at) => encodeEvents(putEvent("a", 11 + at, { value })));
+  const script: Step[] = [...responses];
+  const { seen, ended } = record(script, () => vi.waitUntil(() => script.length < responses.length));
+  await expect(ended).rejects.toThrow("the cluster changes faster than the destination stores the pieces");
+  expect(seen.pieces).toEqual(["11-18: events"]);
+});

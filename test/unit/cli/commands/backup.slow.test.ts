@@ -1,0 +1,128 @@
+/** `quorate backup list` and `fetch`, and the flags for backups. */
+
+import { existsSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
+import { scanDatabase } from "#agent/member/data/database-file.ts";
+import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { createDatabase } from "#test/unit/agent/backup/jobs/stored-machine.ts";
+import { StoredChains } from "#test/unit/agent/backup/pieces/stored-chain.ts";
+import { quorate } from "#test/unit/cli/support/command.ts";
+import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+
+const makeJoinUrl = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
+
+test("quorate backup lists a cluster's backups, skips a damaged one, and fetches a moment or a revision", async () => {
+  const folder = createTemporaryFolder();
+  const key = new TokenKey();
+  const stored = new StoredChains(await openDestination(folder), deriveBackupKeys(key));
+  const addBackup = async (revision: number) => {
+    const puts = Array.from({ length: revision - 1 }, () => ({ put: buildPut("key") }));
+    return stored.addBackup(revision, {}, await createDatabase(puts));
+  };
+  await addBackup(1);
+  await stored.addPiece(await addBackup(3), 4, 9);
+  const newest = await addBackup(8);
+  await stored.addPiece(newest, 9, 12);
+  await stored.addPiece(newest, 15, 16);
+  truncateSync(join(folder, newest.name), 50);
+  const backup = (action: string, ...args: string[]) =>
+    quorate(["backup", action, "--backup-from", folder, "--join-url", makeJoinUrl(key), ...args]);
+  const files = ["latest", "time", "whole", "revision"].map((name) => join(folder, `${name}.db`));
+  const [latest = "", byTime = "", whole = "", byRevision = ""] = files;
+  const none = join(folder, "none.db");
+  const leftByKill = join(folder, "tmp12345678-tmp12345678-latest.db");
+  writeFileSync(leftByKill, "dat");
+  const [listed, fetched, foreign, early] = await Promise.all([
+    backup("list"),
+    backup("fetch", latest),
+    backup("fetch", "--join-url", makeJoinUrl(new TokenKey()), none),
+    backup("fetch", "--time=2026-01-01T00:00Z", none),
+    backup("fetch", "--time=2026-01-31T08:00:05Z", byTime),
+    backup("fetch", "--time=2026-01-31T08:00:01Z", whole),
+    backup("fetch", "--revision=7", byRevision),
+  ]);
+  expect(listed.stdout.split("\n")).toEqual([
+    "TIME                  SIZE   GENERATION  REVISION  UNTIL                 LAST-REVISION",
+    "2026-01-31T08:00:08Z  50 B   1           8         2026-01-31T08:00:12Z  12",
+    "2026-01-31T08:00:03Z  12 kB  1           3         2026-01-31T08:00:09Z  9",
+    "2026-01-31T08:00:01Z  12 kB  1           1         -                     -",
+    "",
+  ]);
+  expect(listed.stderr).toContain("end early, because the pieces with the revisions 13 to 14 are missing");
+  expect(listed.stderr).toContain("any moment from 2026-01-31T08:00:03Z to 2026-01-31T08:00:12Z");
+  expect(listed.stderr).toContain("and to the earlier moments in the table");
+  expect(fetched.stdout).toBe(
+    `Backup of 2026-01-31T08:00:03Z saved at ${latest}, with revision 9 (2026-01-31T08:00:09Z)\n`,
+  );
+  expect(fetched.stderr).toContain(`warning: backup ${newest.name} is damaged`);
+  expect(files.map((file) => scanDatabase(file).revision)).toEqual([9, 5, 1, 7]);
+  expect(existsSync(leftByKill)).toBe(false);
+  expect([foreign.code, existsSync(none)]).toEqual([1, false]);
+  expect(foreign.stderr).toContain("has no backup of this cluster");
+  expect(early.stderr).toContain("the oldest one is --time 2026-01-31T08:00:01Z");
+});
+
+test.for([
+  ["backup fetch saved.db", "--backup-from is missing"],
+  ["backup fetch --backup-from backups", "FILE is missing"],
+  ["backup --to backups --keep 14", "use `quorate registry backup`"],
+  ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
+  ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
+  ["join --backup-piece-interval 0s", "expected a duration from 1s to 10m, or off"],
+  ["join --backup-to s3://backups/./c", 'a prefix without "."'],
+  ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
+] as const)("quorate %s is bad usage", async ([words, message]) => {
+  const { code, stderr } = await quorate(words.split(" "));
+  expect(stderr).toContain(message);
+  expect(code).toBe(2);
+});
+
+test("a node with --backup-to says to run under the agent", async () => {
+  const { code, stderr } = await quorate(["node", "--backup-to", "backups"]);
+  expect(stderr).toContain("--backup-to is a setting of `quorate join`");
+  expect(code).toBe(1);
+});
+
+test("a join URL in the environment, even a damaged one, does not hide the registry's backups", async () => {
+  const secret = "ab".repeat(32);
+  const cases = [
+    { format: PLAIN_FORMAT, env: { QUORATE_JOIN_URL: "quorate://damaged" } },
+    {
+      format: createEncryptedFormat(new TokenKey(secret), "discovery"),
+      env: { QUORATE_JOIN_URL: makeJoinUrl(new TokenKey()), QUORATE_SECRET: secret },
+    },
+  ];
+  for (const { format, env } of cases) {
+    const folder = createTemporaryFolder();
+    const store = new BackupStore(await openDestination(folder), format);
+    await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
+    expect((await quorate(["registry", "backup", "--backup-from", folder], { env })).stdout).toMatch(
+      /^TIME +SIZE\n2026-01-01/,
+    );
+  }
+});
+
+test("the registry's backups are decrypted with a file that holds SERVER/TOKEN#SECRET, as in 0.4", async () => {
+  const folder = createTemporaryFolder();
+  const secret = "ab".repeat(32);
+  const format = createEncryptedFormat(new TokenKey(secret), "discovery");
+  const store = new BackupStore(await openDestination(folder), format);
+  await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
+  const secretFile = join(createTemporaryFolder(), "secret");
+  writeFileSync(secretFile, `https://discovery.example.com/${"0".repeat(48)}#${secret}\n`);
+  const { stdout } = await quorate([
+    "registry",
+    "backup",
+    "--backup-from",
+    folder,
+    "--secret-file",
+    secretFile,
+  ]);
+  expect(stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
+});

@@ -1,0 +1,31 @@
+/** Checks the messages that the reference lists, and the pages that doctor recommends. */
+import { expect, test } from "vitest";
+import { extractCommands } from "#test/support/lab/typed.ts";
+import { read, tracked } from "./support/files.ts";
+
+const messages = read("docs/reference/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
+const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
+const isDoctor = (file: string): boolean => file.startsWith("src/tools/doctor/");
+
+test("every listed message is in quorate's code or is reproduced by a test", () => {
+  // Doctor and comments only quote messages.
+  const lines = [
+    ...sources.filter((file) => !isDoctor(file)).map(read),
+    ...extractCommands(read("test/release/guides/error-messages.md")).map(({ expected }) => expected),
+    // This test reproduces etcd's TLS alerts.
+    read("test/e2e/node/node-tls.test.ts"),
+  ]
+    .flatMap((text) => text.split("\n"))
+    .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));
+  const unknown = messages
+    .map((message) => message.split(" … "))
+    .filter((parts) => !lines.some((line) => parts.every((part) => line.includes(part))));
+  expect(messages.length).toBeGreaterThan(50);
+  expect(unknown).toEqual([]);
+});
+
+test("no code cuts a message at its semicolon; read `problem` or `advice` instead", () => {
+  // The pattern `; *` separates cookies.
+  const cutting = /\.(?:split|replace|replaceAll|match|indexOf|lastIndexOf)\(["`/]; (?!\*)|\(\.[*+]\??\); /;
+  expect(sources.filter((file) => cutting.test(read(file)))).toEqual([]);
+});

@@ -1,0 +1,80 @@
+/** Text that no file may contain. Each test's name says how to fix a failure. */
+import { expect, test } from "vitest";
+import { findMatchingLines, read, tracked } from "./support/files.ts";
+
+const THIS = "test/unit/conventions/text.test.ts";
+const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
+const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
+
+test("no file has a to-do marker: finish the work, or file an issue", () => {
+  expect(findMatchingLines(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
+});
+
+test("there are no default exports, except where a tool requires one", () => {
+  const exempt = ["vitest.config.ts", "scripts/mutate/vitest.config.ts"];
+  expect(
+    findMatchingLines(
+      code.filter((file) => !exempt.includes(file)),
+      /^export default\b/,
+    ),
+  ).toEqual([]);
+});
+
+test("classes use #private members, not TypeScript's private (except for constructors)", () => {
+  expect(findMatchingLines(code, /^\s*private (?!constructor\()/)).toEqual([]);
+});
+
+test("no function in src is named …Of: start its name with a verb, such as get, parse or to", () => {
+  const standard = "indexOf|lastIndexOf|valueOf|oneOf|getPrototypeOf";
+  const callOrDefinition = new RegExp(String.raw`\b(?!(?:${standard})\b)[a-z]\w*Of(?:[(<]| = |\??: \()`);
+  const sources = code.filter((file) => file.startsWith("src/"));
+  expect(findMatchingLines(sources, callOrDefinition)).toEqual([]);
+});
+
+test("src avoids the FileHandle methods that Yarn lacks: use syncDescriptor, syncDescriptorData or node:fs", () => {
+  const sources = code.filter((file) => file.startsWith("src/"));
+  const calls = findMatchingLines(sources, /\.(?:sync|datasync|readv|utimes)\(/);
+  // The WAL's segment file is not a FileHandle, and has a `sync` of its own.
+  const segmentSync = /^src\/etcd\/wal\/[\w-]+\.ts:.*\bthis(?:\.#file)?\.sync\(/;
+  expect(calls.filter((call) => !segmentSync.test(call))).toEqual([]);
+});
+
+test("no test is disabled by hand: a skip must be conditional and say why, and .only must not be committed", () => {
+  expect(findMatchingLines(code, /\b(?:test|it|describe)\.(?:only|todo|skip)\(/)).toEqual([]);
+});
+
+test("concurrent tests use context.expect and context.onTestFinished, because the globals guess the test", () => {
+  const concurrent = code.filter((file) => read(file).includes(".concurrent"));
+  const guessing =
+    /(?<!context\.)\b(?:expect\.(?:poll|soft)|onTest(?:Finished|Failed))\(|^\s*\.(?:poll|soft)\(/;
+  expect(findMatchingLines(concurrent, guessing)).toEqual([]);
+});
+
+test("the lock file names no registry, so that npm uses the one that is configured on the machine", () => {
+  expect(findMatchingLines(["package-lock.json"], /"resolved":/)).toEqual([]);
+});
+
+test("no file names the host of a package registry or mirror", () => {
+  const hosts = ["registry.npmjs", "registry.yarnpkg", "deb.debian", "snapshot.debian", "proxy.golang"];
+  const pattern = new RegExp(hosts.map((host) => host.replace(".", "\\.")).join("|"));
+  expect(findMatchingLines(files, pattern)).toEqual([]);
+});
+
+test("text files end with one newline and have no blanks at the end of a line", () => {
+  // Skip the recorded responses of real servers, which are kept byte for byte.
+  const text = files.filter(
+    (file) => /\.(ts|cjs|md|json|sh|sql|yml|yaml|txt)$/.test(file) || file === "bin/quorate",
+  );
+  expect(text.filter((file) => !/[^\n]\n$/.test(read(file)))).toEqual([]);
+  expect(findMatchingLines(text, /[ \t]+$/)).toEqual([]);
+});
+
+test("no file is too long: consider a split beyond 400 lines, and split beyond 500", () => {
+  const long = code.filter(
+    (file) =>
+      file.startsWith("src/") &&
+      !file.startsWith("src/wire/proto/gen/") &&
+      read(file).split("\n").length > 500,
+  );
+  expect(long).toEqual([]);
+});

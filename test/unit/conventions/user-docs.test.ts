@@ -1,0 +1,88 @@
+/** Rules for the README and the pages in `docs/`. documents.test.ts checks their links and commands. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { renderDocsPage } from "#cli/commands/docs.ts";
+import { findMatchingLines, ROOT, read, tracked } from "./support/files.ts";
+
+const INDEX = "docs/README.md";
+
+const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
+const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
+
+/** Removes the text that readers do not see: comments, and remarks after a code block's language. */
+function getVisibleText(markdown: string): string {
+  return markdown.replaceAll(/<!--[\s\S]*?-->/g, "").replaceAll(/^( *```).*/gm, "$1");
+}
+
+test("the README has at most 200 lines: move details into a page of the documentation", () => {
+  expect(read("README.md").trimEnd().split("\n").length).toBeLessThanOrEqual(200);
+});
+
+test("every test command on the page of claims selects a test file", () => {
+  const commands = [...read("docs/internals/claims.md").matchAll(/npm test -- (test\/[\w/.-]+)/g)];
+  expect(commands.length).toBeGreaterThan(15);
+  const testFiles = tracked.filter((file) => file.endsWith(".test.ts"));
+  const empty = commands.filter(([, path = ""]) => !testFiles.some((file) => file.startsWith(path)));
+  expect(empty.map(([command]) => command)).toEqual([]);
+});
+
+test("every npm script that the README or a guide names sets up a fresh clone by itself", () => {
+  const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
+  const names = userDocs.flatMap((file) => read(file).match(/(?<=npm run )\w+(?::\w+)?/g) ?? []);
+  expect(names).toContain("package");
+  const setsUp = /^(?:exec )?node scripts\/with-node\.cjs /;
+  expect([...new Set(names)].filter((name) => !setsUp.test(scripts[name] ?? ""))).toEqual([]);
+});
+
+test("the index lists every page once", () => {
+  const listed = [...read(INDEX).matchAll(/^- \[.+?\]\((.+?)\)/gm)].map(([, path]) => `docs/${path}`);
+  expect(listed.toSorted()).toEqual(pages.filter((file) => file !== INDEX).toSorted());
+});
+
+test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", () => {
+  expect(userDocs.filter((file) => read(file).includes("\n\n> **"))).toEqual([]);
+});
+
+test("the user docs name no tests but the examples", () => {
+  const named = userDocs.flatMap((file) =>
+    [
+      ...getVisibleText(read(file)).matchAll(
+        /(?<![\w.]|\w\/)test\/\w\S*|(?<![\w.-]|examples\/)[\w.-]+\.test\.ts/g,
+      ),
+    ].map(([path]) => `${file}: ${path}`),
+  );
+  expect(named).toEqual([]);
+});
+
+test("pages that code and deployment files name exist", () => {
+  const named = tracked
+    .filter((file) => /^(?:src|deploy|scripts|bench)\//.test(file))
+    .flatMap((file) =>
+      [
+        ...read(file)
+          .replaceAll(/https:\/\/\S+/g, "")
+          .matchAll(/\bdocs\/[\w/-]+(?:\.\w+)?/g),
+      ].map(([path]) => ({ file, path })),
+    );
+  expect(named.length).toBeGreaterThan(10);
+  // A web page links to `docs/a/b.md` as `docs/a/b`.
+  const exists = (path: string): boolean => [path, `${path}.md`].some((to) => existsSync(join(ROOT, to)));
+  expect(named.filter(({ path }) => !exists(path))).toEqual([]);
+});
+
+const shipped = tracked.filter((file) => /^(?:src|deploy)\//.test(file) && !file.endsWith(".md"));
+
+test("every `quorate docs PAGE SECTION` in a message or deployment file prints that section", async () => {
+  const pointers = shipped.flatMap((file) => [
+    ...read(file).matchAll(/quorate docs ([a-z][\w/.-]*)(?: ([\w-]+))?/g),
+  ]);
+  expect(pointers.length).toBeGreaterThan(15);
+  for (const [, page = "", section] of pointers)
+    await expect(renderDocsPage(page, section)).resolves.toMatch(/^#/);
+});
+
+// Comments in src may name paths, because their readers have the repository.
+test("messages and deployment files name `quorate docs PAGE`, not a path that means nothing on a server", () => {
+  expect(findMatchingLines(shipped, /^(?!\s*(?:\/?\*|\/\/)).*(?<![\w/])docs\/[\w/.-]+\.md/)).toEqual([]);
+});

@@ -1,0 +1,406 @@
+/** Registry files that are full, read-only, damaged, foreign or from a newer version. */
+import { spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
+import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { newCluster, request, withRegistrations } from "#test/unit/discovery/support/make.ts";
+import { newNumberedCluster, save } from "#test/unit/discovery/support/numbered.ts";
+import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-folder.ts";
+
+async function catchEnvironmentError(work: Promise<unknown>): Promise<EnvironmentError> {
+  try {
+    await work;
+  } catch (error) {
+    if (error instanceof EnvironmentError) return error;
+    throw error;
+  }
+  throw new Error("it did not fail");
+}
+
+/** Opens a store, which is closed when the test ends. */
+async function openStore(path: string): Promise<SqliteStore> {
+  const store = await openSqliteStore(path);
+  onTestFinished(async () => {
+    // The test may have closed it already.
+    await store.close().catch(() => {});
+  });
+  return store;
+}
+
+describe("the registry file", () => {
+  test("is created with its folder, both accessible only to the owner", async () => {
+    const path = join(createTemporaryFolder(), "deep/er/registry.db");
+    const store = await openStore(path);
+    await store.commit([save(newCluster(3))], 2);
+    for (const file of [path, `${path}-wal`]) expect(statSync(file).mode & 0o777).toBe(0o600);
+    expect(statSync(join(path, "..")).mode & 0o777).toBe(0o700);
+  });
+
+  test("is set to mode 0600 if others could read it, and the log says so", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    await (await openSqliteStore(path)).close();
+    chmodSync(path, 0o644);
+    const lines: string[] = [];
+    const store = await openSqliteStore(
+      path,
+      createLogger("info", (line) => lines.push(line)),
+    );
+    await store.close();
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+    expect(lines.join("")).toContain('"mode":"644"');
+  });
+
+  test("is complete without its WAL after a clean close", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    const cluster = newCluster(3);
+    await store.commit([save(cluster)], 2);
+    await store.close();
+    expect(existsSync(`${path}-wal`)).toBe(false);
+    expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
+  });
+
+  test("is opened with full sync, WAL mode, an exclusive lock and foreign keys", () => {
+    const db = openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
+    onTestFinished(() => {
+      db.close();
+    });
+    const pragma = (name: string): unknown => db.pragma(name, { simple: true });
+    const FULL = 2;
+    expect(pragma("synchronous")).toBe(FULL);
+    expect(pragma("journal_mode")).toBe("wal");
+    expect(pragma("locking_mode")).toBe("exclusive");
+    expect(pragma("foreign_keys")).toBe(1);
+    expect(pragma("temp_store")).toBe(2);
+  });
+
+  test("cannot be opened by a second process", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    await openStore(path);
+    const script = `
+      const { openSqliteStore } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../../src/discovery/registry/sqlite/sqlite.ts"))});
+      await openSqliteStore(${JSON.stringify(path)}).catch((error) => console.log(error.code, error.message));`;
+    const second = spawnSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
+    expect(second.stdout).toContain("registry_in_use");
+    expect(second.stdout).toContain("another process is using it");
+  });
+
+  test("keeps its WAL bounded under many writes", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    let largest = 0;
+    for (let batch = 0; batch < 60; batch++) {
+      const changes = Array.from({ length: 500 }, (_change, at) =>
+        save(newNumberedCluster(batch * 500 + at + 1)),
+      );
+      await store.commit(changes, (batch + 1) * 500 + 1);
+      largest = Math.max(largest, statSync(`${path}-wal`).size);
+    }
+    expect(largest).toBeLessThan(20 * 1024 * 1024);
+    expect(await store.stats()).toMatchObject({ clusters: 30_000 });
+  });
+});
+
+describe("opening the registry fails", () => {
+  test.each<[string, string, (path: string) => void]>([
+    [
+      "a file that is not a database",
+      "registry_not_a_database",
+      (path) => writeFileSync(path, "This is a letter, not a database.".repeat(50)),
+    ],
+    [
+      "another program's database",
+      "registry_foreign",
+      (path) => {
+        const db = new Database(path);
+        db.exec("CREATE TABLE letters (text)");
+        db.close();
+      },
+    ],
+    [
+      "a newer version's registry",
+      "registry_newer",
+      (path) => {
+        const db = new Database(path);
+        migrate(db, path);
+        db.pragma("user_version = 99");
+        db.close();
+      },
+    ],
+    ["a folder", "registry_unwritable", (path) => mkdirSync(path)],
+  ])("on %s with %s", async (_what, code, make) => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    make(path);
+    const error = await catchEnvironmentError(openSqliteStore(path));
+    expect(error.code).toBe(code);
+    expect(error.message).toContain(`registry ${path}: `);
+  });
+
+  test("on another program's database, and leaves its content and mode unchanged", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    db.exec("CREATE TABLE letters (text)");
+    db.close();
+    chmodSync(path, 0o644);
+    const before = readFileSync(path);
+    await catchEnvironmentError(openSqliteStore(path));
+    expect(readFileSync(path)).toEqual(before);
+    expect(statSync(path).mode & 0o777).toBe(0o644);
+    expect(existsSync(`${path}-wal`)).toBe(false);
+  });
+
+  // Node's own recursive mkdir never returns there.
+  test.runIf(existsSync("/proc/self"))("below /proc, where no folder can be created", async () => {
+    const error = await catchEnvironmentError(openSqliteStore("/proc/quorate/data/registry.db"));
+    expect(error.code).toBe("registry_unwritable");
+  });
+
+  test("on a path below a regular file", async () => {
+    const folder = createTemporaryFolder();
+    writeFileSync(join(folder, "file"), "");
+    const error = await catchEnvironmentError(openSqliteStore(join(folder, "file", "registry.db")));
+    expect(error.code).toBe("registry_unwritable");
+  });
+
+  test("on a newer format, and leaves the file unchanged", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    migrate(db, path);
+    db.pragma("user_version = 999");
+    db.close();
+    const before = readFileSync(path);
+    const error = await catchEnvironmentError(openSqliteStore(path));
+    expect(error.message).toContain(
+      `format 999, but this version supports formats up to ${readMigrations().length}`,
+    );
+    expect(readFileSync(path)).toEqual(before);
+  });
+
+  test("on damaged pages", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    await store.commit(
+      Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
+      501,
+    );
+    await store.close();
+    const bytes = readFileSync(path);
+    bytes.fill(0xa5, 4096 * 3);
+    writeFileSync(path, bytes);
+    const error = await catchEnvironmentError(openSqliteStore(path));
+    expect(error.code).toBe("registry_corrupt");
+    expect(error.message).toContain("restore it from a backup");
+    expect(error.message).not.toContain("\n");
+  });
+
+  test("on a truncated file", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    await store.commit(
+      Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
+      501,
+    );
+    await store.close();
+    truncateSync(path, 4096 * 4);
+    expect((await catchEnvironmentError(openSqliteStore(path))).code).toBe("registry_corrupt");
+  });
+
+  test("if its last index is lower than an event that it contains", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const store = await openStore(path);
+    await store.commit([save(newNumberedCluster(9))], 10);
+    await store.close();
+    const db = new Database(path);
+    db.exec("UPDATE registry SET last_index = 4");
+    db.close();
+    const error = await catchEnvironmentError(openSqliteStore(path));
+    expect(error.code).toBe("registry_corrupt");
+    expect(error.message).toContain("its last index is 4, but it contains event 10");
+  });
+});
+
+describe("migrations", () => {
+  test("keep a token that has a report and a founder key, as an open token", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const { token } = newCluster(1);
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 8));
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, report, wanted_size)
+               VALUES (2, '${token}', 'minted', 1, 0, '{"count":1}', 5);
+             UPDATE registry SET last_index = 3;
+             INSERT INTO members VALUES (3, 2, 'a', 'a=http://a:1', 'a', '["http://a:1"]', 0, '', NULL, 1, 'v2', NULL, 'ab')`);
+    db.close();
+    const store = await openSqliteStore(path);
+    onTestFinished(() => store.close());
+    expect(store.load(token)).toMatchObject({ kind: "minted", size: 1, members: [{ name: "a" }] });
+  });
+
+  test("are rolled back together if one fails", () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    onTestFinished(() => {
+      db.close();
+    });
+    const broken = [
+      ...readMigrations(),
+      { version: 2, sql: "CREATE TABLE more (a); SELECT * FROM nowhere;" },
+    ];
+    expect(() => migrate(db, path, broken)).toThrow("nowhere");
+    expect(db.prepare("SELECT count(*) AS n FROM sqlite_schema").get()).toEqual({ n: 0 });
+    expect(db.pragma("user_version", { simple: true })).toBe(0);
+  });
+
+  test("leave an existing token under its own DNS label, whether or not it was in the index", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 2));
+    const tokens = ["a", "b"].map((digit) => digit.repeat(32) as Token);
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at)
+               VALUES (2, '${tokens[0]}', 'minted', 3, 0), (3, '${tokens[1]}', 'minted', 3, 0);
+             INSERT INTO token_index VALUES ('${tokens[0]}', 2);
+             UPDATE registry SET last_index = 3, indexed_until = 2`);
+    db.close();
+    const store = await openStore(path);
+    for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
+  });
+
+  test("make the tokens with listed members permanent, whether or not those have registered", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    migrate(db, path, readMigrations().slice(0, 15));
+    const tokens = ["a", "b", "c"].map((digit) => digit.repeat(32) as Token);
+    const member = `'a', 'a=http://a:1', 'a', '["http://a:1"]'`;
+    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, expires_at)
+               VALUES (2, '${tokens[0]}', 'minted', 1, 50, 99), (4, '${tokens[1]}', 'minted', 1, 50, 99),
+                      (6, '${tokens[2]}', 'minted', 1, 50, 99);
+             INSERT INTO members (created_index, cluster, member_id, value, name, peer_urls, registered_at, client, answered)
+               VALUES (3, 2, ${member}, 50, '', 0), (5, 4, ${member}, 50, '10.0.0.1', 1), (7, 6, ${member}, 51, '10.0.0.1', 1);
+             UPDATE registry SET last_index = 7`);
+    db.close();
+    const store = await openStore(path);
+    expect(tokens.map((token) => store.load(token))).toMatchObject([
+      { expiresAt: undefined },
+      { expiresAt: undefined },
+      { expiresAt: 99 },
+    ]);
+  });
+
+  test("count the tokens of an older release, and go on after a start that was cut short", async () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const change = (sql: string, migrations = readMigrations()): void => {
+      const db = new Database(path);
+      migrate(db, path, migrations);
+      db.exec(sql).close();
+    };
+    change(
+      `WITH RECURSIVE n (i) AS (VALUES (2) UNION SELECT i + 1 FROM n WHERE i < 251)
+       INSERT INTO clusters (created_index, token, kind, size, created_at, created_from)
+         SELECT i, printf('%032x', i), 'minted', 1, 50, iif(i % 5, '192.0.2.1', NULL) FROM n;
+       UPDATE registry SET last_index = 251`,
+      readMigrations().slice(0, 15),
+    );
+    const first = await openStore(path);
+    expect([...first.usage.sums.networks].map(([network, sum]) => [network, sum.permanentTokens])).toEqual([
+      ["", 0],
+      ["192.0.2.0/24", 200],
+    ]);
+    await first.close();
+    change("DELETE FROM footprints WHERE cluster > 120");
+    expect((await openStore(path)).usage.sums).toEqual(first.usage.sums);
+  });
+
+  test("that were already applied are skipped", () => {
+    const path = join(createTemporaryFolder(), "registry.db");
+    const db = new Database(path);
+    onTestFinished(() => {
+      db.close();
+    });
+    migrate(db, path);
+    const next = [
+      ...readMigrations(),
+      { version: readMigrations().length + 1, sql: "CREATE TABLE more (a INTEGER)" },
+    ];
+    migrate(db, path, next);
+    migrate(db, path, next);
+    expect(db.pragma("user_version", { simple: true })).toBe(next.length);
+  });
+
+  test("with a gap in their numbers are rejected", () => {
+    const folder = createTemporaryFolder();
+    writeFileSync(join(folder, "0002_late.sql"), "");
+    expect(() => readMigrations(folder)).toThrow("gap");
+  });
+});
+
+describe("the SQLite store", () => {
+  test("reports a full disk, loses nothing, and recovers when there is space again", async ({ skip }) => {
+    const mount = createTemporaryFolder();
+    const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", mount]).status === 0;
+    skip(!mounted, "a real full disk needs a tmpfs, which only root can mount");
+    onTestFinished(() => {
+      spawnSync("umount", ["-l", mount]);
+    });
+    const path = join(mount, "registry.db");
+    const store = await openStore(path);
+    let kept = 0;
+    const fill = async (): Promise<void> => {
+      for (;;) {
+        const changes = Array.from({ length: 100 }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
+        await store.commit(changes, kept + 101);
+        kept += 100;
+      }
+    };
+    const full = await catchEnvironmentError(fill());
+    expect(full.code).toBe("disk_full");
+    expect(full.message).toContain("the disk is full");
+    expect(kept).toBeGreaterThan(100);
+    expect((await catchEnvironmentError(store.checkWritable())).code).toBe("disk_full");
+    expect(store.lastIndex).toBe(kept + 1);
+    expect(store.load(newNumberedCluster(kept).token)).toEqual(newNumberedCluster(kept));
+    expect(store.load(newNumberedCluster(kept + 1).token)).toBeUndefined();
+
+    expect(spawnSync("mount", ["-o", "remount,size=30m", mount]).status).toBe(0);
+    await store.checkWritable();
+    await store.commit([save(newNumberedCluster(kept + 1))], kept + 2);
+    await store.close();
+    const again = await openStore(path);
+    expect(again.lastIndex).toBe(kept + 2);
+    expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
+  });
+
+  test("reports a read-only file system, and opens once it is writable again", async ({ skip }) => {
+    const mount = createTemporaryFolder();
+    const mounted = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", mount]).status === 0;
+    skip(!mounted, "a read-only file system needs a tmpfs, which only root can mount");
+    onTestFinished(() => {
+      spawnSync("umount", ["-l", mount]);
+    });
+    const path = join(mount, "registry.db");
+    const store = await openStore(path);
+    const cluster = withRegistrations(newCluster(3), request(1));
+    await store.commit([save(cluster)], 3);
+    await store.close();
+    rmSync(`${path}-wal`, { force: true });
+    expect(spawnSync("mount", ["-o", "remount,ro", mount]).status).toBe(0);
+    const error = await catchEnvironmentError(openSqliteStore(path));
+    expect(error.code).toBe("registry_read_only");
+    expect(spawnSync("mount", ["-o", "remount,rw", mount]).status).toBe(0);
+    expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
+  });
+});

@@ -1,0 +1,216 @@
+/**
+ * The cost of signed messages, and their edge cases. test/unit/discovery/http/signed.test.ts follows them through the
+ * service.
+ */
+import { expect, test } from "vitest";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { applyExpiry, type RuleOutcome, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import type { Rules } from "#discovery/rules/rule-inputs.ts";
+import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
+import {
+  buildInitialClusterValue,
+  countVacancies,
+  findClusterId,
+  listCurrentMembers,
+} from "#discovery/rules/signed/current-members.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
+import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
+import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { parseMessage } from "#wire/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
+import type { Unsigned } from "#wire/signed/token-key.ts";
+import { catchRejection, NOW, rules } from "../support/make.ts";
+import {
+  announcement,
+  DAY_MS,
+  descriptor,
+  member,
+  registration,
+  report,
+  reportWithHealth,
+  withUnreachable,
+} from "../support/signed-messages.ts";
+
+const TOKEN = "a".repeat(48);
+const from = "10.0.0.1";
+
+class SignedToken {
+  now = NOW;
+  rules: Rules;
+  state: StoredTokenState;
+  #index = 2;
+
+  constructor(changes: Partial<Rules> = {}) {
+    this.rules = rules({ tokenTtlMs: DAY_MS, ...changes });
+  }
+
+  get cluster(): TokenCluster {
+    return this.state as TokenCluster;
+  }
+
+  send(unsigned: Unsigned): RuleOutcome {
+    const envelope = { key: "", signature: "", message: JSON.stringify({ ...unsigned, token: TOKEN }) };
+    const request = { message: parseMessage(envelope.message), envelope, from, creator: () => ({ from }) };
+    const moment = { now: this.now, systemNow: this.now, nextIndex: this.#index++ };
+    const outcome = acceptMessage(this.rules, applyExpiry(this.rules, this.state, this.now), request, moment);
+    this.state = outcome.state;
+    return outcome;
+  }
+
+  /** Sends a message that must be rejected, and returns the error code. */
+  reject(unsigned: Unsigned): string {
+    return catchRejection(() => this.send(unsigned)).code;
+  }
+}
+
+test("only a change of the members, the size or the healthy members uses an index", () => {
+  const token = new SignedToken();
+  const messages = [
+    descriptor(NOW),
+    registration(NOW, 1),
+    registration(NOW + 1, 1),
+    reportWithHealth(NOW, 1),
+    reportWithHealth(NOW, 2),
+    reportWithHealth(NOW, 3, withUnreachable(2)),
+    { ...reportWithHealth(NOW, 4, withUnreachable(2)), size: 5 },
+    report(NOW, 5, { size: 5 }),
+    announcement(NOW, 1),
+    { purpose: "deletion", time: NOW },
+  ] as const;
+  expect(messages.map((each) => token.send(each).events ?? 0)).toEqual([1, 1, 0, 1, 0, 1, 1, 1, 0, 1]);
+  expect(new SignedToken().send(report(NOW, 1))).toMatchObject({ events: 1, state: { kind: "signed" } });
+});
+
+test("a report is due after the interval, also if the clock has gone back, and never before the first report", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  expect(isReportDue(token.cluster, NOW + DAY_MS)).toBe(false);
+  token.send(report(NOW, 1));
+  const offsets = [REPORT_INTERVAL_MS - 1, REPORT_INTERVAL_MS, -REPORT_INTERVAL_MS];
+  expect(offsets.map((ms) => isReportDue(token.cluster, NOW + ms))).toEqual([false, true, true]);
+});
+
+test("a token that a report creates expires by --report-ttl, even if --token-ttl is longer", () => {
+  const token = new SignedToken({ reportTtlMs: 1000 });
+  expect(token.send(report(NOW, 1)).state).toMatchObject({ expiresAt: NOW + 1000 });
+});
+
+test("a lower --max-size does not stop the reports of a cluster that is already larger", () => {
+  const token = new SignedToken();
+  const members = Array.from({ length: 9 }, (_, at) => member(at + 1));
+  token.send(report(NOW, 1, { size: 5, members: members.slice(0, 8) }));
+  token.rules = rules({ maxSize: 3 });
+  expect(token.reject(report(NOW, 2, { size: 5, members }))).toBe("size_out_of_range");
+  expect(token.send(report(NOW, 2, { size: 5, members: members.slice(1) })).events).toBe(1);
+});
+
+test("the registrations of one token are limited in their total length", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW, { size: 100 }));
+  const padded = (n: number) => ({ ...registration(NOW, n), padding: "x".repeat(100_000) });
+  for (const n of [1, 2]) token.send(padded(n));
+  expect(token.reject(padded(3))).toBe("too_many_members");
+});
+
+test("a replay changes nothing, so it costs no write", () => {
+  const token = new SignedToken();
+  for (const message of [descriptor(NOW), registration(NOW, 1), announcement(NOW, 1)])
+    expect(token.send(message).state).toBe(token.send(message).state);
+});
+
+test("a report drops the announcements that have expired", () => {
+  const token = new SignedToken();
+  for (const message of [report(NOW, 1), announcement(NOW, 1), announcement(NOW + 1, 2)]) token.send(message);
+  token.now += ANNOUNCEMENT_TTL_MS;
+  token.send(report(token.now, 2));
+  expect(token.cluster.signed?.announcements).toMatchObject([{ message: expect.stringContaining("m2") }]);
+});
+
+test("a crowd of waiting spares leaves half of the slots to members without a quorum", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  for (const n of [11, 12, 13, 14, 15]) token.send(announcement(NOW, n));
+  expect(token.reject(announcement(NOW, 16))).toBe("too_many_members");
+  for (const n of [1, 2, 3, 4, 5]) token.send(announcement(NOW, n, "no-quorum"));
+  expect(token.reject(announcement(NOW, 6, "no-quorum"))).toBe("too_many_members");
+  for (const n of [1, 15]) token.send(announcement(NOW + 1, n));
+  expect(token.reject(announcement(NOW + 2, 1))).toBe("too_many_members");
+  expect(token.cluster.signed?.announcements).toHaveLength(10);
+});
+
+test("an announcement that is old, postdated or long is rejected", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  const padded = { ...announcement(NOW, 1), padding: "x".repeat(2048) };
+  const messages = [announcement(NOW - ANNOUNCEMENT_TTL_MS, 1), announcement(NOW + 60_001, 1), padded];
+  expect(messages.map((each) => token.reject(each))).toEqual([
+    "wrong_clock",
+    "wrong_clock",
+    "value_malformed",
+  ]);
+});
+
+test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {
+  const token = new SignedToken({ tokenTtlMs: 1 });
+  const ahead = report(NOW + CLOCK_SKEW_MAX_MS, 1);
+  token.send(ahead);
+  token.send({ purpose: "deletion", time: NOW });
+  token.now += 2 * CLOCK_SKEW_MAX_MS;
+  expect(token.reject(ahead)).toBe("token_deleted");
+  token.now += 1;
+  expect(token.reject(ahead)).toBe("wrong_clock");
+});
+
+test("a complete token shows its founders with the IDs that they compute from all nonces", () => {
+  const token = new SignedToken();
+  const founders = [1, 2].map((n) => registration(NOW, n));
+  token.send(descriptor(NOW, { size: 2 }));
+  token.send(registration(NOW, 1));
+  expect([
+    buildInitialClusterValue(token.cluster),
+    findClusterId(token.cluster),
+    countVacancies(token.cluster),
+  ]).toEqual([undefined, undefined, 1]);
+  token.send(registration(NOW, 2));
+  expect(listCurrentMembers(token.cluster)).toEqual(
+    founders.map(({ name, peerUrls }) => {
+      return {
+        id: computeDiscoveryMemberId(peerUrls, deriveFoundingToken(TOKEN, founders)),
+        name,
+        peerUrls,
+        clientUrls: [],
+        isLearner: false,
+      };
+    }),
+  );
+});
+
+test("--initial-cluster names a reported voter by its ID if its name is empty, taken or could add a member", () => {
+  const token = new SignedToken();
+  const names = ["m", "m", "", "x=y", "x,y"];
+  const members = [...names.map((name, at) => member(at + 1, { name })), member(6, { isLearner: true })];
+  token.send(report(NOW, 1, { members }));
+  expect(buildInitialClusterValue(token.cluster)?.replaceAll(/=[^,]+/g, "")).toBe("m,a2,a3,a4,a5");
+  expect(countVacancies(token.cluster)).toBe(0);
+});
+
+test("the warnings of a running cluster follow its report, and do not mistake unstarted members for namesakes", () => {
+  const token = new SignedToken();
+  const members = [member(1), member(2, { name: "" }), member(3, { name: "" })];
+  token.send(report(NOW, 1, { members, domain: "example.com" }));
+  expect(listTokenWarnings(token.cluster)).toEqual([]);
+  token.send({ ...reportWithHealth(NOW, 2, { healingFault: "the fault" }), size: 4 });
+  expect(listTokenWarnings(token.cluster)).toEqual(
+    ["the fault", "4 members"].map((text) => expect.stringContaining(text) as string),
+  );
+});
+
+test("only a founder that has reached a majority completes the token", () => {
+  const token = new SignedToken();
+  token.send(descriptor(NOW));
+  for (const n of [1, 2, 3]) token.send({ ...registration(NOW, n), reached: 0 });
+  expect(token.cluster.members).toHaveLength(2);
+  token.send({ ...registration(NOW, 3), reached: 1 });
+  expect(token.cluster.members).toHaveLength(3);
+});

@@ -1,0 +1,69 @@
+/** The public API's surface, its reference page and its bundle. test/release/packages/package.test.ts uses it as a package. */
+import { cpSync, globSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import * as api from "#index";
+import { createTemporaryFolder } from "../support/temporary-folder.ts";
+import { ROOT, run } from "./cli/support/command.ts";
+
+const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
+const REFERENCE = read("docs/reference/api.md");
+
+test("the package exports two functions, a client and two classes of error", () => {
+  expect(Object.keys(api)).toEqual([
+    "DiscoveryClient",
+    "EnvironmentError",
+    "RefusedError",
+    "startCluster",
+    "startService",
+  ]);
+});
+
+test("the API's reference names every method, option and result field", () => {
+  const types = /interface (?:Cluster|Service|\w+Options|\w+Token|\w+Cluster|Registration)\b[^]*?^}/gm;
+  const names = [...read("dist/index.d.ts").matchAll(types)]
+    .flatMap(([body]) => [...body.matchAll(/^ {2}(?:readonly )?(\w+)/gm)].map(([, name]) => name))
+    .concat(Object.getOwnPropertyNames(api.DiscoveryClient.prototype).slice(1));
+  expect(names).toEqual(expect.arrayContaining(["endpoints", "dnsPort", "waitUntilComplete"]));
+  expect(names.filter((name) => !new RegExp(`\`(?:\\{ )?${name}\\b`).test(REFERENCE))).toEqual([]);
+});
+
+test("each error code in the API's reference is thrown with the class that it names", () => {
+  const sources = globSync("src/{client,tools/up,wire/client,lib}/**/*.ts", { cwd: ROOT }).map(read).join("");
+  const rows = [...REFERENCE.matchAll(/^\| `(\w+Error)` +\|(.+?)\|/gm)].flatMap(([, kind, codes = ""]) =>
+    (codes.match(/\w+/g) ?? []).map((code) => ({ kind, code })),
+  );
+  expect(rows.length).toBeGreaterThan(10);
+  // Subclasses pass their code to `super`, and `toServiceError` takes it last.
+  // A signed token's rejections come from a table of HTTP statuses.
+  const mapped: readonly string[] =
+    read("src/client/signed/signed-token.ts").match(/(?<=^ {2}4\d\d: ")\w+/gm) ?? [];
+  const wrong = rows.filter(
+    ({ kind, code }) =>
+      !(kind === "RefusedError" && mapped.includes(code)) &&
+      !new RegExp(`(?:new ${kind}\\(|super\\(|undefined,)\\s*"${code}"`).test(sources),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test("the API's bundle loads only Node's own modules, and nothing that Node 18 lacks", () => {
+  const bundle = read("dist/index.js");
+  expect(bundle.match(/(?:^import (?:.* from )?|\bimport\(|require\()"(?!node:)[^"]+"/gm)).toBeNull();
+  const tooNew =
+    /\.(?:to(?:Sorted|Reversed|Spliced)|with|withResolvers|groupBy|fromAsync|toArray|union|difference|intersection|getBuiltinModule)\(|import\.meta\.(?!url)|URL\.parse|globSync/g;
+  expect(bundle.match(tooNew)).toBeNull();
+});
+
+test("an import from a clone warns if a source file is newer than the build", async () => {
+  const clone = createTemporaryFolder();
+  for (const file of ["package.json", "dist/index.js"]) cpSync(join(ROOT, file), join(clone, file));
+  const warning = async (): Promise<string> =>
+    (await run(process.execPath, [join(clone, "dist/index.js")])).stderr;
+  expect(await warning()).toBe("");
+  mkdirSync(join(clone, "src/lib"), { recursive: true });
+  writeFileSync(join(clone, "src/lib/a.ts"), "");
+  utimesSync(join(clone, "src/lib/a.ts"), 1, 1);
+  expect(await warning()).toBe("");
+  utimesSync(join(clone, "dist/index.js"), 0, 0);
+  expect(await warning()).toContain("older than src/lib/a.ts; run `npm run build` in ");
+});

@@ -1,0 +1,138 @@
+/**
+ * The service's memory budget charges each long-lived thing about what it really takes (`SIZES` in
+ * src/discovery/config/memory-plan.ts). To see the measurements, run this file with `--silent=false`.
+ */
+
+import { once } from "node:events";
+import { expect, test } from "vitest";
+import { makeAuthority } from "#test/support/certificates.ts";
+import { nothing } from "#test/support/lab/binaries.ts";
+import { openLab } from "#test/support/lab/lab.ts";
+import { computeMedian } from "#test/support/lab/rig/measure.ts";
+import { message } from "#test/unit/wire/grpc/support/frames.ts";
+import { Watch } from "#wire/proto/gen/rpc.ts";
+import { HoldingClient, waitForText } from "./client.ts";
+import { createToken, createWatch, encodeWatch, fillHeaderTables } from "./kinds.ts";
+import { startService } from "./servers.ts";
+
+/** Native memory grows in large steps, so a batch must take megabytes. The first batch only warms the service up. */
+const BATCHES = 4;
+const BATCH_SIZE = 200;
+/** The kernel's memory for an idle socket. It counts against a cgroup, but is not part of the process. */
+const KERNEL_SOCKET_BYTES = 4096;
+/** A charge may be higher than one kind's measurement, because it must also cover the largest variant of its part. */
+const OVERCHARGE_MAX = 2.5;
+/** A token has at most 200 live pages. */
+const TOKENS = 20;
+
+interface ChargedKind {
+  readonly name: string;
+  readonly isSecure?: boolean;
+  /** Whether each one has a connection of its own. */
+  readonly hasSocket: boolean;
+  readonly hold: (client: HoldingClient, token: string) => Promise<unknown>;
+}
+
+const poll = (client: HoldingClient, token: string): Promise<string> =>
+  client.sendHttp1({ path: `${token}?wait=true` }, "HTTP/1.1 200");
+const openPage = (client: HoldingClient, token: string): Promise<string> =>
+  client.sendHttp1({ path: token, headers: { accept: "text/event-stream" } }, "event: view");
+const encodeTokenWatch = (token: string): Uint8Array => encodeWatch(`/_etcd/registry${token}/members/`);
+
+const KINDS: readonly ChargedKind[] = [
+  {
+    name: "an idle connection",
+    hasSocket: true,
+    hold: (client) => client.sendHttp1({ path: "/version" }, "HTTP/1.1 200"),
+  },
+  { name: "a long poll", hasSocket: true, hold: poll },
+  { name: "a long poll over TLS", isSecure: true, hasSocket: true, hold: poll },
+  { name: "a live page", hasSocket: true, hold: openPage },
+  { name: "a live page over TLS", isSecure: true, hasSocket: true, hold: openPage },
+  {
+    name: "an idle TLS connection after a large response",
+    isSecure: true,
+    hasSocket: true,
+    hold: (client) => client.sendHttp1({ path: "/openapi.json" }, '"components"'),
+  },
+  {
+    name: "an idle TLS connection after a large request",
+    isSecure: true,
+    hasSocket: true,
+    hold: (client) =>
+      client.sendHttp1({ method: "POST", path: "/new?size=x", body: "x".repeat(65_000) }, "HTTP/1.1 400"),
+  },
+  {
+    name: "a long poll with 30 requests behind it",
+    hasSocket: true,
+    hold(client, token) {
+      const socket = client.connect();
+      socket.write(`GET ${token}?wait=true HTTP/1.1\r\nHost: localhost\r\n\r\n`.repeat(31));
+      return waitForText(socket, "HTTP/1.1 200");
+    },
+  },
+  {
+    name: "an idle HTTP/2 connection",
+    hasSocket: true,
+    hold: (client) => fillHeaderTables(client, 4),
+  },
+  {
+    name: "a long poll over HTTP/2",
+    hasSocket: false,
+    hold: (client, token) => client.sendHttp2({ path: `${token}?wait=true` }),
+  },
+  {
+    name: "a watch with its stream",
+    hasSocket: false,
+    hold: (client, token) => createWatch(client, encodeTokenWatch(token)),
+  },
+  {
+    name: "a stream with 20 watches",
+    hasSocket: false,
+    async hold(client, token) {
+      const stream = client.startCall(Watch.Watch.path, encodeTokenWatch(token));
+      for (let watches = 1; watches < 20; watches++) {
+        await once(stream, "data");
+        stream.write(message(encodeTokenWatch(token)));
+      }
+      await once(stream, "data");
+    },
+  },
+];
+
+async function readChargedBytes(client: HoldingClient): Promise<number> {
+  const metrics = await client.fetch({ path: "/metrics" });
+  return Number(/^quorate_memory_bytes\{of="used"\} (\d+)/m.exec(metrics)?.[1]);
+}
+
+test.for(KINDS)(
+  "$name is charged about what it takes",
+  async ({ name, isSecure, hasSocket, hold }, context) => {
+    context.skip(process.platform !== "linux", "native memory is only measured on Linux");
+    const [lab] = openLab(context, nothing);
+    const server = await startService(lab, isSecure === true ? makeAuthority().issue("service") : undefined);
+    const client = new HoldingClient(server);
+    const tokens: string[] = [];
+    while (tokens.length < TOKENS) tokens.push(await createToken(client));
+
+    const taken: number[] = [];
+    const charged: number[] = [];
+    for (let n = 0; taken.length < BATCHES; ) {
+      for (let left = BATCH_SIZE; left > 0; left--) await hold(client, tokens[n++ % TOKENS] ?? "");
+      taken.push(await server.measureBytes("with native memory"));
+      charged.push(await readChargedBytes(client));
+    }
+    const takenBytes = getMedianGrowth(taken) + (hasSocket ? KERNEL_SOCKET_BYTES : 0);
+    const chargedBytes = getMedianGrowth(charged);
+    console.log(`| ${name} | ${takenBytes} taken | ${chargedBytes} charged |`);
+    expect(client.countClosed(), "closed by the service").toBe(0);
+    expect(chargedBytes).toBeGreaterThan(takenBytes);
+    expect(chargedBytes).toBeLessThan(OVERCHARGE_MAX * takenBytes);
+  },
+);
+
+/** Returns the growth for each thing in the median batch. */
+function getMedianGrowth(totals: readonly number[]): number {
+  const growths = totals.slice(1).map((total, at) => total - (totals[at] ?? 0));
+  return Math.round(computeMedian(growths) / BATCH_SIZE);
+}

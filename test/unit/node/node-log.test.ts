@@ -1,0 +1,82 @@
+import { mkdtempSync, readFileSync, statSync, truncateSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, expect, test, vi } from "vitest";
+import { EnvironmentError } from "#lib/errors.ts";
+import { NodeLog } from "#node/node-log.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+
+afterEach(() => vi.restoreAllMocks());
+
+function capture(stream: "stdout" | "stderr"): string[] {
+  const lines: string[] = [];
+  vi.spyOn(process[stream], "write").mockImplementation((text) => {
+    lines.push(String(text));
+    return true;
+  });
+  return lines;
+}
+
+const messages = (lines: readonly string[]): string[] =>
+  lines.map((line) => (JSON.parse(line) as { msg: string }).msg);
+
+test("each log line is written to every output", () => {
+  const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
+  const stdout = capture("stdout");
+  const stderr = capture("stderr");
+  const log = new NodeLog({
+    logLevel: "info",
+    logOutputs: ["stdout", "stderr", file],
+  });
+  log.logger.info("to all");
+  log.logger.debug("to none");
+  expect([messages(stdout), messages(stderr)]).toEqual([["to all"], ["to all"]]);
+  expect(messages(readFileSync(file, "utf8").trim().split("\n"))).toEqual(["to all"]);
+});
+
+test("after logrotate's copytruncate, the next line is at the start of the file", () => {
+  const file = join(mkdtempSync(join(tmpdir(), "log-")), "node.log");
+  const { logger } = new NodeLog({ logLevel: "info", logOutputs: [file] });
+  logger.info("before");
+  truncateSync(file);
+  logger.info("after");
+  expect(messages([readFileSync(file, "utf8")])).toEqual(["after"]);
+});
+
+test("the output systemd/journal writes to standard error", () => {
+  const stderr = capture("stderr");
+  new NodeLog({ logLevel: "info", logOutputs: ["systemd/journal"] }).logger.warn("x");
+  expect(messages(stderr)).toEqual(["x"]);
+});
+
+test("a change of the log level applies to the following lines", () => {
+  const stderr = capture("stderr");
+  const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
+  log.logger.info("1");
+  log.level = "debug";
+  log.logger.debug("2");
+  log.level = "fatal";
+  log.logger.error("3");
+  expect(messages(stderr)).toEqual(["2"]);
+});
+
+test("the error for a log file that cannot be opened names the file and the flag", () => {
+  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(EnvironmentError);
+  expect(() => new NodeLog({ logLevel: "info", logOutputs: ["/nowhere/x.log"] })).toThrow(
+    /cannot write the log to \/nowhere\/x\.log: .*--log-outputs/,
+  );
+});
+
+test("on a full disk, the log line goes to standard error and the process continues", () => {
+  const stderr = capture("stderr");
+  const log = new NodeLog({ logLevel: "info", logOutputs: ["/dev/full"] });
+  log.logger.info("kept");
+  expect(stderr.join("")).toContain("ENOSPC");
+  expect(stderr.join("")).toContain('"msg":"kept"');
+});
+
+test("--enable-log-rotation creates the directory and a private file, as in etcd", () => {
+  const file = join(mkdtempSync(join(tmpdir(), "log-")), "new", "node.log");
+  new NodeLog(buildNodeConfig("--enable-log-rotation", `--log-outputs=${file}`)).logger.info("x");
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+});

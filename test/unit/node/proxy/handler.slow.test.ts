@@ -1,0 +1,302 @@
+/** The proxy's own responses, and those that it relays. */
+import { type AddressInfo, connect, createServer } from "node:net";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { BODY_BYTES_MAX } from "#node/proxy/reverse.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
+import { exchange, findUnusedUrl, openMember, openProxy, type TestProxy } from "./support.ts";
+
+const CORS = {
+  "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE",
+  "access-control-allow-origin": "*",
+  "access-control-allow-headers": "accept, content-type, authorization",
+};
+
+async function counters({ metrics }: TestProxy): Promise<string[]> {
+  const text = await metrics.registry.metrics();
+  return text.split("\n").filter((line) => /^etcd_proxy_(?!.*(bucket|_sum))/.test(line));
+}
+
+describe("the proxy itself", () => {
+  test("lists its endpoints at /v2/config/local/proxy", async () => {
+    const dead = await findUnusedUrl();
+    const { url } = await openProxy([dead, "http://10.0.0.1:1"]);
+    const response = await fetch(`${url}/v2/config/local/proxy`);
+    expect(await response.text()).toBe(`{"endpoints":["${dead}","http://10.0.0.1:1"]}\n`);
+    expect(Object.fromEntries(response.headers)).toMatchObject({
+      "content-type": "text/plain; charset=utf-8",
+      ...CORS,
+    });
+    const posted = await fetch(`${url}/v2/config/local/proxy`, { method: "POST" });
+    expect([posted.status, posted.headers.get("allow"), await posted.text()]).toEqual([
+      405,
+      "GET",
+      "Method Not Allowed\n",
+    ]);
+    const none = await fetch(`${(await openProxy([])).url}/v2/config/local/proxy`);
+    expect(await none.text()).toBe('{"endpoints":[]}\n');
+  });
+
+  test("serves its own metrics at /metrics", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.writeHead(201).end("made"));
+    const proxy = await openProxy([await findUnusedUrl(), member.url]);
+    await fetch(`${proxy.url}/v2/keys/a`, { method: "PUT", body: "value=1" });
+    const text = await (await fetch(`${proxy.url}/metrics`)).text();
+    expect(text).toContain("# HELP etcd_proxy_requests_total Counter requests incoming by method.");
+    expect(await counters(proxy)).toEqual([
+      'etcd_proxy_requests_total{method="PUT"} 1',
+      'etcd_proxy_handled_total{code="201",method="PUT"} 1',
+      'etcd_proxy_dropped_total{method="PUT",proxying_error="failed_sending_request"} 1',
+      'etcd_proxy_handling_duration_seconds_count{method="PUT"} 1',
+    ]);
+    expect(member.seen).toHaveLength(1);
+  });
+
+  test("answers OPTIONS with CORS headers", async () => {
+    const response = await fetch(`${(await openProxy([])).url}/v2/keys/a`, { method: "OPTIONS" });
+    expect([response.status, await response.text()]).toEqual([200, ""]);
+    expect(Object.fromEntries(response.headers)).toMatchObject(CORS);
+  });
+
+  test("redirects an unclean path to the clean one", async () => {
+    const { port } = await openProxy([]);
+    const text = await exchange(
+      port,
+      "GET /v2//keys/../keys/a?x=1 HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n",
+    );
+    expect(text).toMatch(/^HTTP\/1\.1 301 Moved Permanently\r\n/);
+    expect(text).toContain("Location: /v2/keys/a?x=1\r\n");
+    expect(text).toContain('<a href="/v2/keys/a?x=1">Moved Permanently</a>.\n\n');
+  });
+
+  test("rejects a malformed request target with 400", async () => {
+    const { port } = await openProxy([]);
+    const text = await exchange(port, "GET /a%zz HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
+    expect(text).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
+  });
+});
+
+test("a read-only proxy answers 501 to every method except GET", async () => {
+  const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+  const { url } = await openProxy([member.url], { isReadonly: true });
+  expect(await (await fetch(`${url}/v2/keys/a`)).text()).toBe("got");
+  for (const method of ["PUT", "POST", "DELETE", "HEAD", "OPTIONS"]) {
+    const response = await fetch(`${url}/v2/keys/a`, { method });
+    expect([method, response.status, await response.text()]).toEqual([method, 501, ""]);
+  }
+  expect(member.seen).toHaveLength(1);
+});
+
+describe("the proxy", () => {
+  test("forwards requests and responses unchanged, except for hop-by-hop and forwarding headers", async () => {
+    const member = await openMember((_incoming, outgoing) => {
+      outgoing.writeHead(412, "Not Now", ["X-Etcd-Index", "7", "x-ODD", "a", "x-ODD", "b"]);
+      outgoing.end("some body");
+    });
+    const { port } = await openProxy([member.url]);
+    const body = "5\r\nvalue\r\n2\r\n=1\r\n0\r\n\r\n";
+    const text = await exchange(
+      port,
+      `PUT /v2/keys/%61%20b?x=%20 HTTP/1.1\r\nhost: q:1\r\nX-oDd: 1\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n${body}`,
+    );
+    expect(text).toMatch(/^HTTP\/1\.1 412 Not Now\r\n/);
+    expect(text).toContain("\r\nX-Etcd-Index: 7\r\nx-ODD: a\r\nx-ODD: b\r\n");
+    expect(text).toMatch(/\r\n\r\n.*some body/s);
+    expect(member.seen).toEqual([
+      {
+        line: "PUT /v2/keys/%61%20b?x=%20",
+        headers: expect.arrayContaining([
+          "Host",
+          "q:1",
+          "X-oDd",
+          "1",
+          "X-Forwarded-For",
+          "127.0.0.1",
+        ]) as string[],
+        body: "value=1",
+      },
+    ]);
+    expect(member.seen[0]?.headers.join("|")).toContain("Content-Length|7");
+  });
+
+  test("splits an absolute request target into path and Host", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const { port } = await openProxy([member.url]);
+    await exchange(port, "GET http://x.test:9/v2/keys/a?b HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
+    expect(member.seen[0]?.line).toBe("GET /v2/keys/a?b");
+    expect(member.seen[0]?.headers.slice(0, 2)).toEqual(["Host", "x.test:9"]);
+  });
+
+  test("repeats the member's CORS headers beside its own, as etcd does", async () => {
+    const member = await openMember((_incoming, outgoing) => {
+      outgoing.writeHead(200, { "Access-Control-Allow-Origin": "*" }).end();
+    });
+    const { port } = await openProxy([member.url]);
+    const text = await exchange(port, "GET /a HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n");
+    expect(text.match(/Access-Control-Allow-Origin: \*/g)).toHaveLength(2);
+  });
+
+  test("relays HEAD and 204 responses without a body", async () => {
+    const member = await openMember((incoming, outgoing) => {
+      outgoing.writeHead(incoming.method === "HEAD" ? 200 : 204, { "X-Etcd-Index": "3" }).end();
+    });
+    const { url } = await openProxy([member.url]);
+    for (const [method, status] of [
+      ["HEAD", 200],
+      ["GET", 204],
+    ] as const) {
+      const response = await fetch(`${url}/a`, { method });
+      expect([response.status, response.headers.get("x-etcd-index"), await response.text()]).toEqual([
+        status,
+        "3",
+        "",
+      ]);
+    }
+  });
+
+  test("tries the next member when one does not respond, even for a write", async () => {
+    const dead = await findUnusedUrl();
+    const breaking = await openMember((incoming) => incoming.socket.destroy());
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const proxy = await openProxy([dead, breaking.url, member.url]);
+    const response = await fetch(`${proxy.url}/v2/keys/a`, { method: "POST", body: "value=1" });
+    expect(await response.text()).toBe("got");
+    expect(breaking.seen.map(({ body }) => body)).toEqual(["value=1"]);
+    expect(member.seen.map(({ body }) => body)).toEqual(["value=1"]);
+    expect(proxy.failed).toEqual([dead, breaking.url]);
+  });
+
+  test("relays an error status without marking the member as failed", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.writeHead(503).end("no leader"));
+    const proxy = await openProxy([member.url, await findUnusedUrl()]);
+    expect((await fetch(`${proxy.url}/a`)).status).toBe(503);
+    expect(proxy.failed).toEqual([]);
+  });
+
+  test("answers 502 when all members fail, and then 503", async () => {
+    const proxy = await openProxy([await findUnusedUrl(), await findUnusedUrl()]);
+    const getKey = async (): Promise<unknown[]> => {
+      const response = await fetch(`${proxy.url}/a`);
+      return [response.status, response.headers.get("content-type"), await response.text()];
+    };
+    expect(await getKey()).toEqual([
+      502,
+      "application/json",
+      '{"message":"httpproxy: unable to get response from 2 endpoint(s)"}',
+    ]);
+    expect(await getKey()).toEqual([
+      503,
+      "application/json",
+      '{"message":"httpproxy: zero endpoints currently available"}',
+    ]);
+    expect(await counters(proxy)).toEqual(
+      expect.arrayContaining([
+        'etcd_proxy_dropped_total{method="GET",proxying_error="failed_getting_response"} 1',
+        'etcd_proxy_dropped_total{method="GET",proxying_error="zero_endpoints"} 1',
+      ]),
+    );
+  });
+
+  test("retries on a stale idle connection without marking the member as failed", async () => {
+    let requests = 0;
+    const server = createServer((socket) => {
+      socket.on("error", () => undefined);
+      socket.on("data", () => {
+        requests++;
+        // Reset the connection when its second request arrives, as if the member had closed it at that moment.
+        if (requests === 2) socket.resetAndDestroy();
+        else socket.write("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\ngot");
+      });
+    });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    onTestFinished(() => {
+      server.close();
+    });
+    const proxy = await openProxy([`http://127.0.0.1:${(server.address() as AddressInfo).port}`]);
+    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
+    expect(await (await fetch(`${proxy.url}/b`)).text()).toBe("got");
+    expect(requests).toBe(3);
+    expect(proxy.failed).toEqual([]);
+  });
+
+  test("tries the next member after the read timeout", async () => {
+    stopClock("setInterval", "clearInterval");
+    const silent = await openMember(() => void vi.advanceTimersByTime(600));
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const proxy = await openProxy([silent.url, member.url], { readTimeoutMs: 500 });
+    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
+    expect(proxy.failed).toEqual([silent.url]);
+  });
+
+  test("relays a watch's headers before its event, and ends the watch when the client leaves", async () => {
+    const ended = Promise.withResolvers<void>();
+    let send: (() => void) | undefined;
+    const member = await openMember((incoming, outgoing) => {
+      outgoing.writeHead(200, { "X-Etcd-Index": "3" }).flushHeaders();
+      incoming.socket.once("close", () => ended.resolve());
+      send = () => outgoing.write("event");
+    });
+    const { url } = await openProxy([member.url]);
+    const controller = new AbortController();
+    const response = await fetch(`${url}/v2/keys/a?wait=true`, { signal: controller.signal });
+    expect(response.headers.get("x-etcd-index")).toBe("3");
+    send?.();
+    const reader = response.body?.getReader();
+    const first = (await reader?.read())?.value;
+    expect(Buffer.from(first ?? []).toString()).toBe("event");
+    controller.abort();
+    await ended.promise;
+  });
+
+  test("aborts its response when the member's response is truncated", async () => {
+    const member = await openMember((incoming, outgoing) => {
+      outgoing.write("half");
+      setImmediate(() => incoming.socket.destroy());
+    });
+    const { url } = await openProxy([member.url]);
+    await expect((await fetch(`${url}/a`)).text()).rejects.toThrow(/terminated/);
+  });
+
+  test("cancels the request of a client that leaves, without marking the member as failed", async () => {
+    const arrived = Promise.withResolvers<void>();
+    const ended = Promise.withResolvers<void>();
+    const member = await openMember((incoming) => {
+      incoming.socket.once("close", () => ended.resolve());
+      arrived.resolve();
+    });
+    const proxy = await openProxy([member.url]);
+    const socket = connect(proxy.port, "127.0.0.1");
+    socket.write("GET /a HTTP/1.1\r\nHost: q\r\n\r\n");
+    await arrived.promise;
+    socket.destroy();
+    await ended.promise;
+    expect(proxy.failed).toEqual([]);
+  });
+});
+
+describe("the proxy does not forward a request body", () => {
+  const put = async (url: string, bytes: number): Promise<unknown[]> => {
+    const response = await fetch(`${url}/v2/keys/a`, { method: "PUT", body: "x".repeat(bytes) });
+    return [response.status, await response.text()];
+  };
+
+  test("that is too long, and answers 413", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const { url } = await openProxy([member.url]);
+    expect(await put(url, BODY_BYTES_MAX)).toEqual([200, "got"]);
+    expect(await put(url, BODY_BYTES_MAX + 1)).toEqual([
+      413,
+      '{"message":"httpproxy: the request body is longer than 33554432 bytes"}',
+    ]);
+    expect(member.seen).toHaveLength(1);
+  });
+
+  test("that is truncated", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const { port, url } = await openProxy([member.url]);
+    const socket = connect(port, "127.0.0.1");
+    socket.write("PUT /a HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc");
+    await new Promise<void>((resolve) => socket.end(resolve));
+    expect(await put(url, 3)).toEqual([200, "got"]);
+    expect(member.seen.map(({ body }) => body)).toEqual(["xxx"]);
+  });
+});

@@ -1,0 +1,236 @@
+/** A complete proxy: how it finds and remembers members, and how it stops. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as fc from "fast-check";
+import { expect, onTestFinished, test } from "vitest";
+import { createLogger } from "#lib/log/logger.ts";
+import { type Proxy, startProxy } from "#node/proxy/start.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
+import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
+
+interface Started extends Proxy {
+  readonly dataDir: string;
+  readonly lines: string[];
+  /** How often the proxy has looked up its peer URLs from its flags. */
+  readonly asked: () => number;
+}
+
+function newDataDir(): string {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+async function start(
+  peerUrls: readonly string[],
+  flags: readonly string[] = [],
+  dataDir = newDataDir(),
+): Promise<Started> {
+  const lines: string[] = [];
+  let asked = 0;
+  const given = ["--proxy=on", `--data-dir=${dataDir}`, "--listen-client-urls=http://127.0.0.1:0", ...flags];
+  const proxy = await startProxy(
+    buildNodeConfig("--proxy-dial-timeout=60000", ...given),
+    () => {
+      asked++;
+      return Promise.resolve(peerUrls);
+    },
+    createLogger("info", (line) => lines.push(line)),
+  );
+  onTestFinished(() => proxy.close(0));
+  return { ...proxy, dataDir, lines, asked: () => asked };
+}
+
+/** Opens a fake single-member cluster that uses one URL for both peers and clients. */
+async function openCluster(answer = "got", advertised = {}): Promise<FakeMember> {
+  const member: FakeMember = await openMember((incoming, outgoing) => {
+    if (incoming.url !== "/members") {
+      outgoing.end(answer);
+      return;
+    }
+    outgoing.writeHead(200, { "Content-Type": "application/json", "X-Etcd-Cluster-Id": "cdf818194e3a8c32" });
+    const one = { id: 1, peerURLs: [member.url], name: "m1", clientURLs: [member.url], ...advertised };
+    outgoing.end(`${JSON.stringify([one])}\n`);
+  });
+  return member;
+}
+
+const text = async (proxy: Proxy, path = "/v2/keys/a"): Promise<string> =>
+  (await fetch(`${proxy.clientUrls[0]}${path}`)).text();
+
+test("the proxy finds the members through any live peer, and saves their URLs", async () => {
+  const member = await openCluster();
+  const proxy = await start([await findUnusedUrl(), member.url]);
+  expect(await text(proxy)).toBe("got");
+  const file = join(proxy.dataDir, "proxy", "cluster");
+  expect(readFileSync(file, "utf8")).toBe(`{"PeerURLs":["${member.url}"]}`);
+  const log = proxy.lines.join("");
+  for (const msg of [
+    "v2 API proxy starting",
+    "proxy using peer URLS",
+    "failed to get cluster response",
+    "proxy updated peer URLs",
+    "endpoints found",
+    "v2 proxy started listening on client requests",
+  ]) {
+    expect(log).toContain(`"msg":"${msg}"`);
+  }
+});
+
+test.each(["localhost", "127.0.0.1", "0.0.0.0"])(
+  "the proxy does not forward to itself if a member advertises its port on %s",
+  async (host) => {
+    const own = await findUnusedUrl();
+    const advertised = own.replace("127.0.0.1", host);
+    const member = await openCluster("got", { clientURLs: [advertised] });
+    const proxy = await start([member.url], [`--listen-client-urls=${own}`]);
+    expect(await text(proxy, "/v2/config/local/proxy")).toBe('{"endpoints":[]}\n');
+    expect(proxy.lines.find((line) => line.includes("--advertise-client-urls"))).toContain(advertised);
+  },
+);
+
+test.each([
+  [["http://localhost:9"], true],
+  [["http://localhost:9", "http://192.0.2.1:9"], false],
+])("the proxy warns about a remote member with the client URLs %j: %s", async (clientURLs, warns) => {
+  const member = await openCluster("got", { peerURLs: ["http://192.0.2.1:2380"], clientURLs });
+  const proxy = await start([member.url]);
+  expect(proxy.lines.join("").includes("--advertise-client-urls")).toBe(warns);
+});
+
+test("the proxy prefers its saved peer URLs to its flags", async () => {
+  const member = await openCluster();
+  const first = await start([member.url]);
+  await first.close(0);
+  const flags = ["--discovery=http://127.0.0.1:9/token"];
+  const again = await start([await findUnusedUrl()], flags, first.dataDir);
+  expect(await text(again)).toBe("got");
+  expect([first.asked(), again.asked()]).toEqual([1, 0]);
+  expect(again.lines.join("")).toContain(
+    "discovery token ignored since the proxy has already been initialized; valid cluster file found",
+  );
+});
+
+test("the proxy starts while no member responds, and finds one that starts later", async () => {
+  const member = await openCluster();
+  let isUp = false;
+  const [listener] = member.server.listeners("request");
+  member.server.removeAllListeners("request");
+  member.server.on("request", (incoming, outgoing) => {
+    if (isUp) (listener as (...args: unknown[]) => void)(incoming, outgoing);
+    else incoming.socket.destroy();
+  });
+  const proxy = await start([member.url], ["--proxy-refresh-interval=50"]);
+  expect(await text(proxy)).toBe('{"message":"httpproxy: zero endpoints currently available"}');
+  isUp = true;
+  await expect.poll(() => text(proxy), { interval: 20 }).toBe("got");
+});
+
+test("the proxy works even if it cannot write its cluster file", async () => {
+  const member = await openCluster();
+  const dataDir = newDataDir();
+  mkdirSync(join(dataDir, "proxy", "cluster.bak"), { recursive: true });
+  const proxy = await start([member.url], [], dataDir);
+  expect(await text(proxy)).toBe("got");
+  expect(proxy.lines.join("")).toContain("proxy failed to write cluster file");
+});
+
+test("a truncated body gets the same error as from etcd's proxy", async () => {
+  const member = await openCluster();
+  const proxy = await start([member.url]);
+  const socket = connect(Number(new URL(proxy.clientUrls[0] ?? "").port), "127.0.0.1");
+  let answer = "";
+  socket.setEncoding("utf8").on("data", (chunk: string) => {
+    answer += chunk;
+  });
+  socket.end("PUT /v2/keys/a HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc");
+  await new Promise((resolve) => socket.once("close", resolve));
+  expect(answer).toContain("HTTP/1.1 500 Internal Server Error\r\nContent-Type: application/json\r\n");
+  expect(answer).toContain('{"message":"httpproxy: failed to read request body: unexpected EOF"}');
+});
+
+test("a closed proxy stops listening and closes its connections to the members", async () => {
+  const member = await openCluster();
+  const proxy = await start([member.url]);
+  await text(proxy);
+  await proxy.close(1000);
+  await expect(text(proxy)).rejects.toThrow("fetch failed");
+  await expect.poll(() => member.sockets.size, { interval: 5 }).toBe(0);
+});
+
+test("the proxy reports a listen port that is in use", async () => {
+  const member = await openCluster();
+  const first = await start([member.url]);
+  await expect(start([member.url], [`--listen-client-urls=${first.clientUrls[0]}`])).rejects.toThrow(
+    "the port is in use",
+  );
+});
+
+test("malformed requests neither stop the proxy nor mark a member as failed", async () => {
+  const member = await openCluster();
+  const proxy = await start([member.url]);
+  const port = Number(new URL(proxy.clientUrls[0] ?? "").port);
+  const piece = fc.oneof(
+    fc.constantFrom(
+      "GET ",
+      "PUT ",
+      "HEAD ",
+      "/v2/keys/a",
+      "http://\xff/",
+      " HTTP/1.1\r\n",
+      "Host: q\r\n",
+      "\r\n",
+    ),
+    fc.constantFrom(
+      "Content-Length: 3\r\n",
+      "Transfer-Encoding: chunked\r\n",
+      "3\r\nabc\r\n0\r\n\r\n",
+      "abc",
+    ),
+    fc.constantFrom(
+      "Connection: close, x-a\r\n",
+      "X-Forwarded-For: \xe9\r\n",
+      "x-a: \t\x80\r\n",
+      "Expect: x\r\n",
+    ),
+    fc.string({ maxLength: 8, unit: "binary-ascii" }),
+  );
+  await fc.assert(
+    fc.asyncProperty(fc.array(piece, { maxLength: 12 }), async (pieces) => {
+      await exchange(
+        port,
+        `${pieces.join("")}\r\n\r\nGET / HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n\x00`,
+      );
+    }),
+    { numRuns: 300, interruptAfterTimeLimit: 20_000 },
+  );
+  expect(await text(proxy)).toBe("got");
+  expect(proxy.lines.join("")).not.toContain("marked endpoint unavailable");
+});
+
+test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2", async () => {
+  const authority = makeAuthority();
+  const { certFile, keyFile } = authority.issue("proxy");
+  const member = await openCluster();
+  const flags = [
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    "--listen-client-urls=https://127.0.0.1:0",
+  ];
+  const proxy = await start([member.url], [...flags, "--advertise-client-urls=https://127.0.0.1:1"]);
+  const { connect: connectTls } = await import("node:tls");
+  const socket = connectTls({
+    port: Number(new URL(proxy.clientUrls[0] ?? "").port),
+    host: "127.0.0.1",
+    ca: readFileSync(authority.caFile),
+    ALPNProtocols: ["h2", "http/1.1"],
+  });
+  onTestFinished(() => {
+    socket.destroy();
+  });
+  await new Promise((resolve) => socket.once("secureConnect", resolve));
+  expect(socket.alpnProtocol).toBe("http/1.1");
+});
