@@ -1,25 +1,18 @@
 /** `npm run attacks`: runs the attacks of test/rigs/attacks and prints their effect on an ordinary client. */
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
-import type { Attack, Limits } from "#test/rigs/attacks/attack.ts";
 import { ATTACKS } from "#test/rigs/attacks/catalog.ts";
+import { judgeRow, type Verdict } from "#test/rigs/attacks/judge-row.ts";
 import { ATTACK_NAMES, type Row, Rows } from "#test/rigs/attacks/rows.ts";
-import { listDelays } from "#test/rigs/attacks/runner.ts";
 import { sumTally, type Tally } from "#test/support/lab/rig/measure.ts";
 import { runInLab } from "#test/support/lab/rig/run.ts";
 import { runScript } from "./run-main.ts";
 
-const LIMITS: Limits = { medianRatio: 3, extraMedianMs: 0, extraWorstMs: 250, megabytes: 500 };
 /**
  * How long each run lasts. An attack gets longer, because one of its bursts can take more than a second. A flood is a
  * steady load, and there are hundreds of them.
  */
 const SECONDS = { attack: 8, flood: 1 };
-/**
- * If more than this share of a flood's responses is unexpected, the flood did not measure the handler that it was aimed
- * at.
- */
-const UNEXPECTED_SHARE_MAX = 0.5;
 
 const FLAGS = {
   Options: {
@@ -66,20 +59,20 @@ await runScript(SCRIPT, async ({ seconds, nodes, checkout, list }, patterns) => 
 
   printRow(COLUMNS);
   printRow(COLUMNS.map(() => "---"));
-  let passed = 0;
+  const passed: Verdict[] = [];
   await runInLab({}, async (lab) => {
     const rows = new Rows(lab, { nodes, checkout: checkout || undefined });
     for (const name of names) {
       const attack = ATTACKS[name];
-      const row = await rows.measure(name, seconds || SECONDS[attack === undefined ? "flood" : "attack"]);
-      const faults = listFaults(row, { ...LIMITS, ...attack?.ownLimits });
-      if (faults.length === 0) passed++;
-      const result = faults.length === 0 ? "ok" : `FAILED: ${faults.join(", ")}`;
-      printRow([name, ...formatCells(row), result + describeOwnLimits(attack?.ownLimits)]);
+      const duration = seconds || SECONDS[attack === undefined ? "flood" : "attack"];
+      const verdict = await judgeRow(() => rows.measure(name, duration), attack?.megabytesMax);
+      if (verdict.faults.length === 0) passed.push(verdict);
+      printRow([name, ...formatCells(verdict.row), describeVerdict(verdict)]);
     }
   });
-  console.log(`\n${passed} of ${names.length} rows are ok.`);
-  return passed === names.length ? 0 : 1;
+  const delayed = passed.filter(({ delays }) => delays.length > 0);
+  console.log(`\n${passed.length} of ${names.length} rows are ok, ${delayed.length} of them with a delay.`);
+  return passed.length === names.length ? 0 : 1;
 });
 
 function findAttackNames(pattern: string): string[] {
@@ -111,29 +104,7 @@ function describeTally(tally: Tally): string {
   return total === 0 ? "none in time" : [total, ...shares].join(", ");
 }
 
-function describeOwnLimits(ownLimits: Attack["ownLimits"]): string {
-  if (ownLimits === undefined) return "";
-  const { reason, ...limits } = ownLimits;
-  const stated = Object.entries(limits).map(([name, limit]) => `${name} ${limit}`);
-  return ` (own limits: ${stated.join(", ")}; ${reason})`;
-}
-
-function listFaults(
-  { quiet, attacked, hadElection, hasEnded, peakBytes, tally }: Row,
-  limits: Limits,
-): string[] {
-  const faults = {
-    [`${attacked.failures.length} failures (${attacked.failures[0]?.trim().slice(0, 80)})`]:
-      attacked.failures.length > 0,
-    election: hadElection,
-    memory: peakBytes / 1e6 >= limits.megabytes,
-    "a process ended": hasEnded,
-    "the flood missed its handler": tally !== undefined && hasMissedHandler(tally),
-  };
-  return [...listDelays(quiet, attacked, limits), ...Object.keys(faults).filter((fault) => faults[fault])];
-}
-
-function hasMissedHandler(tally: Tally): boolean {
-  const expected = (tally.get("accepted") ?? 0) + (tally.get("shed") ?? 0);
-  return expected < (1 - UNEXPECTED_SHARE_MAX) * sumTally(tally);
+function describeVerdict({ faults, delays }: Verdict): string {
+  if (faults.length > 0) return `FAILED: ${faults.join(", ")}`;
+  return delays.length === 0 ? "ok" : `ok, but delayed: ${delays.join(", ")}`;
 }

@@ -25,19 +25,14 @@ export interface DelayLimits {
   readonly extraWorstMs: number;
 }
 
-export interface Limits extends DelayLimits {
-  /** The peak memory of any process. */
-  readonly megabytes: number;
-}
-
 export interface Attack {
   /**
    * `service` runs with `--public`, and `default-service` has no limits. At `newcomer-service`, each request of the
    * ordinary client comes from a new network, as a booting member's does.
    */
   readonly target: "service" | "default-service" | "newcomer-service" | "node";
-  /** Replaces the usual limits of `npm run attacks`. Measure them on an idle machine, and say why the usual ones cannot be met. */
-  readonly ownLimits?: Partial<Limits> & { readonly reason: string };
+  /** Replaces the usual limit on the peak memory of any process. Say in a comment why that cannot be met. */
+  readonly megabytesMax?: number;
   /** Whether the attack changes the victim's installed files. A copy is slow to make, and has no compile cache. */
   readonly needsCopy?: boolean;
   /** Prepares the victim and starts the traffic. */

@@ -57,10 +57,7 @@ const UNREAD_RESPONSES: Attacks = {
   },
   "unread-watches-on-many-connections": {
     ...leaveUnread(putLargeFolder, 1000, encodeWatchCalls(1, { ...LARGE, startRevision: 1 })),
-    ownLimits: {
-      extraWorstMs: 750,
-      reason: "1,000 connections open at once, and each gets a batch of 1 MB that is copied in one step",
-    },
+    // Expect a delay: 1,000 connections open at once, and each gets a batch of 1 MB that is copied in one step.
   },
   "unread-previous-values": leaveMegabytesUnread(1, 1, encodePuts(900, PREVIOUS)),
   "unread-transactions": leaveMegabytesUnread(1, 1, encodeTxns(900, [WRITE, READ])),
@@ -76,21 +73,13 @@ const UNREAD_RESPONSES: Attacks = {
       encodeRanges(1, LARGE),
       encodeTxns(1, [WRITE, ...times(127, () => READ)], 3),
     ),
-    ownLimits: {
-      extraWorstMs: 1000,
-      megabytes: 750,
-      reason:
-        "300 connections each start with a value of 1 MB, which is read in one step and stays until a garbage collection",
-    },
+    // 300 connections each start with a value of 1 MB, which is read in one step and stays until a garbage collection.
+    megabytesMax: 750,
   },
   // The transactions are proposed while their key is missing, and applied after the put that creates it.
   "unread-responses-that-grow-on-many-connections": {
     target: "node",
-    ownLimits: {
-      extraWorstMs: 1000,
-      reason:
-        "the transactions look cheap until they are applied, and a write cannot overtake them in the log",
-    },
+    // Expect a delay: the transactions look cheap until they are applied, and a write cannot overtake them in the log.
     start({ port }) {
       const attack = (socket: Socket, index: number): void => {
         const key = Buffer.from(String(index));
@@ -122,10 +111,7 @@ const UNREAD_RESPONSES: Attacks = {
   },
   "unread-previous-events-on-many-connections": {
     target: "node",
-    ownLimits: {
-      extraWorstMs: 1000,
-      reason: "a revision's events must be sent together, so each watch copies 20 MB in one step",
-    },
+    // Expect a delay: a revision's events must be sent together, so each watch copies 20 MB in one step.
     async start({ port }) {
       await putMegabytes(port, 20);
       await postV3(port, "kv/deleterange", LARGE_JSON);

@@ -122,10 +122,7 @@ export const SERVICE_ATTACKS: Attacks = {
   },
   "busy-addresses-of-ipv4-networks": {
     target: "newcomer-service",
-    ownLimits: {
-      extraWorstMs: 750,
-      reason: "a newcomer waits in the kernel's queue behind 1,000 connections that open at once",
-    },
+    // Expect a delay: a newcomer waits in the kernel's queue behind 1,000 connections that open at once.
     start({ port }) {
       for (let index = 0; index < 1000; index++)
         void repeat({ port, path: "/about", localAddress: getConnectionAddress(index) });
