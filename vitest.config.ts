@@ -75,6 +75,7 @@ export default defineConfig({
   test: {
     globalSetup: "test/support/build-if-outdated.ts",
     reporters: [new TestReporter()],
+    coverage: { include: ["src/**/*.ts"], reporter: ["text-summary", "html"] },
     silent: "passed-only",
     sequence: { sequencer: TestSequencer },
     projects: [

@@ -1,5 +1,5 @@
 /**
- * `npm run raft:bench`: runs three Raft members in one process, without disk or network. Each proposal is appended,
+ * `node bench/raft.ts`: runs three Raft members in one process, without disk or network. Each proposal is appended,
  * replicated, committed and applied. Prints proposals per second and the bytes that all members allocate per proposal.
  */
 import { cpus, loadavg } from "node:os";
@@ -122,7 +122,7 @@ const FLAGS = {
 function main(argv: readonly string[]): number {
   const { values, rest, help } = parseFlags(FLAGS, argv, process.env, "QUORATE_BENCH_");
   if (help) {
-    process.stdout.write(`npm run raft:bench -- [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_BENCH_")}\n`);
+    process.stdout.write(`node bench/raft.ts [FLAGS]\n\n${describeFlags(FLAGS, "QUORATE_BENCH_")}\n`);
     return 0;
   }
   if (rest.length > 0) throw new UsageError(`unexpected argument ${JSON.stringify(rest[0])}`);

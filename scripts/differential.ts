@@ -1,5 +1,5 @@
 /**
- * `npm run differential -- --api v3 --seed 7 --requests 5000`: sends the same generated requests to a real etcd and
+ * `node scripts/differential.ts --api v3 --seed 7 --requests 5000`: sends the same generated requests to a real etcd and
  * another server, and exits with 1 if a response differs. The reference is etcd 3.4 for v2
  * (test/e2e/node/v2/differential) and etcd 3.5 for v3 (test/e2e/node/v3/differential).
  */
@@ -55,7 +55,7 @@ async function main(values: ScriptValues<typeof FLAGS>): Promise<number> {
       : runV3(kinds, { seed: at, requests }));
     if (failure === undefined) continue;
     const flags = `--api ${api} --against ${against} --seed ${at} --requests ${requests}`;
-    process.stdout.write(`${failure}\nreplay: npm run differential -- ${flags}\n`);
+    process.stdout.write(`${failure}\nreplay: node scripts/differential.ts ${flags}\n`);
     return 1;
   }
   return 0;

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs etcd 3.5 in .cache/etcd-3.5 for the interop tests, on a Debian release that ships etcd 3.4.
+# Installs etcd 3.5 in .cache/etcd-3.5 for the tests, on a Debian release that ships etcd 3.4.
 #
 # The packages come from a later Debian release, through the mirror and keys that apt is configured with. apt uses a
 # private state folder, so the system is not modified and root is not required. apt verifies the signatures, and

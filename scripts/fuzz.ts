@@ -1,5 +1,5 @@
 /**
- * `npm run fuzz -- --minutes N`: runs the fuzzers of test/unit/fuzz in turn, with a new seed for each round. The first finding
+ * `node scripts/fuzz.ts --minutes N`: runs the fuzzers of test/unit/fuzz in turn, with a new seed for each round. The first finding
  * ends the run with exit code 1 and the command that repeats it.
  */
 import { randomInt } from "node:crypto";
@@ -25,7 +25,7 @@ async function main(values: ScriptValues<typeof FLAGS>): Promise<number> {
   let replay = "";
   // A finding can also be an exception in a callback, or a promise that never settles. Both end the process.
   process.on("exit", (code) => {
-    if (code !== 0) print(`repeat this finding with: npm run fuzz -- ${replay}`);
+    if (code !== 0) print(`repeat this finding with: node scripts/fuzz.ts ${replay}`);
   });
   let seed = firstSeed;
   do {

@@ -1,5 +1,5 @@
 /**
- * Generates `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run `npm run generate:proto` after you change a
+ * Generates `src/wire/proto/gen/*.ts` from `src/wire/proto/*.proto`. Run `npm run generate` after you change a
  * `.proto` file. A convention test fails if the output is out of date.
  */
 import { writeFileSync } from "node:fs";

@@ -1,5 +1,5 @@
 /**
- * `npm run mutate -- FOLDER`: lets Stryker plant bugs in a copy of the sources, and lists those that no test notices.
+ * `node scripts/mutate.ts FOLDER`: lets Stryker plant bugs in a copy of the sources, and lists those that no test notices.
  * This takes minutes for a file and up to an hour for a folder, so it is not part of CI.
  *
  * If a listed change (a "mutant") matters, add a test for that behaviour. If it makes no difference, delete the code. Never
@@ -22,7 +22,7 @@ import { formatReport, type MutationReport } from "./mutate/report.ts";
 import { runMain } from "./run-main.ts";
 import { root } from "./tools.ts";
 
-const USAGE = "npm run mutate -- FOLDER_OR_FILE... [FLAGS]";
+const USAGE = "node scripts/mutate.ts FOLDER_OR_FILE... [FLAGS]";
 const STRYKER = ".cache/stryker";
 
 const FLAGS = {
@@ -34,7 +34,7 @@ const FLAGS = {
   },
 } as const;
 
-/** Tests that exercise a folder from outside, in addition to the folders of the same name in test/ and test/unit/. */
+/** Tests that exercise a folder from outside, in addition to the folder of the same name in test/unit. */
 const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
   "src/discovery/rules": [
     "test/unit/discovery/http/{cluster-health,custom-keys,idempotency,signed,signed-only,status,token}.test.ts",
@@ -131,16 +131,16 @@ function findSource(given: string): string {
 }
 
 function listDefaultTests(target: string): string[] {
-  let mirror = target.replace(/^src/, "test");
+  let mirror = target.replace(/^src/, "test/unit");
   while (!existsSync(mirror)) mirror = dirname(mirror);
   const more = Object.entries(MORE_TESTS).filter(([folder]) => `${target}/`.startsWith(`${folder}/`));
-  return [mirror, mirror.replace(/^test/, "test/unit"), ...more.flatMap(([, paths]) => paths)];
+  return [mirror, ...more.flatMap(([, paths]) => paths)];
 }
 
 /** Lists the test files under these paths, except for those that need a process or a loader of their own. */
 function findTests(paths: readonly string[]): string[] {
   const files = globSync(paths.map((path) => (path.endsWith(".ts") ? path : `${path}/**/*.test.ts`)));
-  const tests = files.filter((file) => !/\.(?:isolated|mocked)\.test\.ts$/.test(file));
+  const tests = files.filter((file) => !file.includes(".isolated."));
   if (tests.length === 0) throw new UsageError(`${paths.join(", ")} has no tests; name some with --tests`);
   return tests;
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run raft:scripts -- FOLDER`: runs every *.txt script below FOLDER and prints `N passed, N failed`. By default,
+ * `node scripts/raft-scripts.ts FOLDER`: runs every *.txt script below FOLDER and prints `N passed, N failed`. By default,
  * it runs our own scripts and those of the reference implementation.
  */
 import { existsSync } from "node:fs";

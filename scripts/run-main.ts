@@ -21,7 +21,7 @@ export async function runMain(
 }
 
 export interface Script<G extends FlagGroups> {
-  /** The name after `npm run`. Each flag can also be set with the variable `QUORATE_NAME_FLAG`. */
+  /** The name of its file in scripts/. Each flag can also be set with the variable `QUORATE_NAME_FLAG`. */
   readonly name: string;
   readonly flags: G;
   /** How the usage line shows the positional arguments. Without this, the script takes none. */
@@ -41,7 +41,7 @@ export function runScript<G extends FlagGroups>(
   return runMain(name, (argv) => {
     const { values, rest, help } = parseFlags(flags, argv, process.env, prefix);
     if (help) {
-      const usage = `npm run ${name} -- [FLAGS] ${args ?? ""}`.trimEnd();
+      const usage = `node scripts/${name}.ts [FLAGS] ${args ?? ""}`.trimEnd();
       console.log([usage, describeFlags(flags, prefix), note ?? []].flat().join("\n\n"));
       return 0;
     }

@@ -1,5 +1,5 @@
 /**
- * `npm run screenshots` retakes the pictures in docs/images with Chromium. `npm run screenshots -- FOLDER` also saves
+ * `node scripts/screenshots.ts` retakes the pictures in docs/images with Chromium. `node scripts/screenshots.ts FOLDER` also saves
  * every page and state there: at desktop and phone width, light and dark, and all four on one contact sheet.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { Lab } from "#test/support/lab/lab.ts";
 
 const [folder] = process.argv.slice(2);
 if (folder?.startsWith("-") === true) {
-  process.stderr.write("Usage: npm run screenshots [-- FOLDER]\n");
+  process.stderr.write("Usage: node scripts/screenshots.ts [FOLDER]\n");
   process.exit(2);
 }
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DefaultReporter, type TestModule } from "vitest/node";
 
-/** `.ci/run` adds up the tiers from this file, which holds `PASSED FAILED SKIPPED`. */
+/** `.ci/run` adds up its steps from this file, which holds `PASSED FAILED SKIPPED`. */
 const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
 
 export class TestReporter extends DefaultReporter {

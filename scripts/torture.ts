@@ -1,4 +1,4 @@
-/** `npm run torture -- --rounds N [--seed N] [--over direct|http]` */
+/** `node scripts/torture.ts --rounds N [--seed N] [--over direct|http]` */
 import { randomInt } from "node:crypto";
 import { choice, integer } from "#lib/flags/flags.ts";
 import type { Ledger } from "#test/rigs/torture/ledger.ts";
@@ -23,7 +23,7 @@ await runScript({ name: "torture", flags: FLAGS }, async ({ rounds, over, seed: 
   const seed = given || randomInt(1, 2 ** 32);
   const start = over === "http" ? startOverHttp : startDirect;
   console.log(`seed ${seed}`);
-  const again = `npm run torture -- --rounds ${rounds} --seed ${seed} --over ${over}`;
+  const again = `node scripts/torture.ts --rounds ${rounds} --seed ${seed} --over ${over}`;
   const hasPassed = await runInLab({ again }, async (lab) => {
     const { kills, tokens, registrations, waiters } = await torture(lab, { start, seed, rounds, onRound });
     console.log(

@@ -40,7 +40,7 @@ jobs:
         command:
           # Without --of, this runs every simulator in turn, each for that long.
           - npm run sim -- --minutes 10
-          - npm run fuzz -- --minutes 30
+          - node scripts/fuzz.ts --minutes 30
           - npm test
           - npm run test:stress
     runs-on: ubuntu-24.04

@@ -22,7 +22,7 @@ export const QUORATE_NODE: NodeKind = {
 };
 
 /**
- * Returns the newest installed etcd that has the API, or undefined. It searches the same locations as the interop
+ * Returns the newest installed etcd that has the API, or undefined. It searches the same locations as the e2e
  * tests. etcd 3.6 removed the v2 API.
  */
 export function findNewestEtcd(api: "v2" | "v3"): NodeKind | undefined {

@@ -1,6 +1,6 @@
 /**
- * `npm run recording` records the README's picture, docs/images/token.svg. Four real etcds start with one token, in a
- * network namespace, while Chromium shows the token's page. `npm run recording -- FILE` writes elsewhere.
+ * `node scripts/recording/main.ts` records the README's picture, docs/images/token.svg. Four real etcds start with one token, in a
+ * network namespace, while Chromium shows the token's page. `node scripts/recording/main.ts FILE` writes elsewhere.
  */
 import { writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -97,7 +97,8 @@ async function takeScreenshots(page: Page): Promise<Frame["page"]> {
 }
 
 await runMain("recording", async ([file = join(ROOT, "docs/images/token.svg"), ...rest]) => {
-  if (file.startsWith("-") || rest.length > 0) throw new UsageError("usage: npm run recording [-- FILE]");
+  if (file.startsWith("-") || rest.length > 0)
+    throw new UsageError("usage: node scripts/recording/main.ts [FILE]");
   const lab = new Lab();
   try {
     writeFileSync(file, drawRecording(await record(lab)));

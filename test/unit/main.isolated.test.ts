@@ -1,5 +1,5 @@
 /**
- * Tests the main use cases with real processes, and needs no program but quorate. The interop and system tiers repeat
+ * Tests the main use cases with real processes, and needs no program but quorate. The tests in test/e2e repeat
  * them with etcd and dig.
  */
 import { Resolver } from "node:dns/promises";

@@ -1,6 +1,6 @@
 /**
  * The schemas of the service's JSON responses. Pure.
- * Generated from src/wire/discovery by `npm run generate:reference`. Do not edit.
+ * Generated from src/wire/discovery by `npm run generate`. Do not edit.
  */
 import * as v from "valibot";
 import { defineObject, type Schema } from "#lib/schema.ts";

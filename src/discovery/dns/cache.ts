@@ -25,7 +25,7 @@ export const CACHE_BYTES_DEFAULT = 32 * 1024 * 1024;
 
 /**
  * The memory that each thing takes in addition to its text or encoded bytes, including the cache's own bookkeeping.
- * test/unit/discovery/dns-cache.slow.test.ts compares these sizes with the heap.
+ * test/unit/discovery/dns-cache.isolated.slow.test.ts compares these sizes with the heap.
  */
 const OVERHEAD_BYTES = { answer: 600, cluster: 400, name: 50, set: 150, record: 100 };
 

@@ -1,7 +1,7 @@
 /**
  * The JSON of `GET /TOKEN?status`. Pure.
  *
- * A field is declared only here. `npm run generate:reference` derives `/openapi.json`, the reference page and the client's
+ * A field is declared only here. `npm run generate` derives `/openapi.json`, the reference page and the client's
  * schemas from these interfaces, and publishes the first sentence of each comment. A new field must be optional, because
  * older services do not send it.
  */

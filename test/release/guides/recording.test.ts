@@ -1,4 +1,4 @@
-/** Keeps `npm run recording` working. The script itself fails unless the page shows each registration. */
+/** Keeps `node scripts/recording/main.ts` working. The script itself fails unless the page shows each registration. */
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, test } from "vitest";

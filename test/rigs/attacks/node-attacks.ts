@@ -55,10 +55,12 @@ const UNREAD_RESPONSES: Attacks = {
       holdConnections(port, 200, (socket) => socket.write(request));
     },
   },
-  "unread-watches-on-many-connections": {
-    ...leaveUnread(putLargeFolder, 1000, encodeWatchCalls(1, { ...LARGE, startRevision: 1 })),
-    // Expect a delay: 1,000 connections open at once, and each gets a batch of 1 MB that is copied in one step.
-  },
+  // Expect a delay: 1,000 connections open at once, and each gets a batch of 1 MB that is copied in one step.
+  "unread-watches-on-many-connections": leaveUnread(
+    putLargeFolder,
+    1000,
+    encodeWatchCalls(1, { ...LARGE, startRevision: 1 }),
+  ),
   "unread-previous-values": leaveMegabytesUnread(1, 1, encodePuts(900, PREVIOUS)),
   "unread-transactions": leaveMegabytesUnread(1, 1, encodeTxns(900, [WRITE, READ])),
   "unread-transactions-on-many-connections": leaveMegabytesUnread(

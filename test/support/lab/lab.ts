@@ -33,7 +33,7 @@ export interface Finished extends Exit {
 
 export class Lab {
   /** An empty folder of this test's own. */
-  readonly dir = mkdtempSync(join(tmpdir(), "quorate-interop-"));
+  readonly dir = mkdtempSync(join(tmpdir(), "quorate-lab-"));
   readonly #programs: Program[] = [];
   readonly #releasers: (() => unknown)[] = [];
   readonly #closers: (() => unknown)[] = [];

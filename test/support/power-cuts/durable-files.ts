@@ -1,6 +1,6 @@
 /**
- * Everything that writes a file which must survive a power cut. The stress tier runs these tests on a model of a disk,
- * and the system tier on ext4.
+ * Everything that writes a file which must survive a power cut. test/unit runs these tests on a model of a disk,
+ * and test/e2e on ext4.
  */
 import { cpSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

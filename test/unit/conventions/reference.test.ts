@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { generateReferencePages } from "#scripts/write-flags.ts";
 import { read } from "./support/files.ts";
 
-test("the command reference is current: run `npm run generate:reference`", async () => {
+test("the command reference is current: run `npm run generate`", async () => {
   const pages = await generateReferencePages();
   expect(pages.get("docs/reference/node.md")).toMatch(/`--enable-pprof`.*No effect/);
   for (const [path, page] of pages) expect(read(path)).toBe(page);

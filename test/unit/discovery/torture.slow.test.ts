@@ -12,7 +12,7 @@ import { SEED } from "#test/support/seed.ts";
 import { selectByStore } from "#test/support/test-store.ts";
 
 /**
- * The number of kills for each of the two transports; `npm run torture` makes hundreds. With etcd as the store, a kill
+ * The number of kills for each of the two transports; `node scripts/torture.ts` makes hundreds. With etcd as the store, a kill
  * cannot tear a write, so fewer are needed.
  */
 const rounds = Number(process.env["TEST_TORTURE_ROUNDS"] ?? selectByStore({ sqlite: 20, etcd: 4 }));

@@ -7,7 +7,7 @@ const SEEDS = [1, 2];
 for (const [name, fuzz] of Object.entries(FUZZERS)) {
   // The other fuzzers use no store.
   if (STORE === "etcd" && name !== "tokens") continue;
-  test.each(SEEDS)(`npm run fuzz -- --only ${name} --seed %i finds nothing`, async (seed) => {
+  test.each(SEEDS)(`node scripts/fuzz.ts --only ${name} --seed %i finds nothing`, async (seed) => {
     expect(await fuzz(seed)).toBeGreaterThan(0);
   });
 }

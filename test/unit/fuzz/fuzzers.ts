@@ -1,4 +1,4 @@
-/** The table of fuzzers that the stress tier runs briefly and `npm run fuzz` runs for as long as you like. */
+/** The table of fuzzers that the tests run briefly and `node scripts/fuzz.ts` runs for as long as you like. */
 
 /**
  * Runs one round of about a second. The seed determines every input.

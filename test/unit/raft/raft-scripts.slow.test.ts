@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
-/** Returns the output and exit code of `npm run raft:scripts -- …`. */
+/** Returns the output and exit code of `node scripts/raft-scripts.ts …`. */
 function run(args: readonly string[], env: NodeJS.ProcessEnv = {}): { lines: string[]; code: number | null } {
   const done = spawnSync(process.execPath, ["scripts/raft-scripts.ts", ...args], {
     cwd: ROOT,

@@ -1,4 +1,4 @@
-/** A tour shows every page and state in turn. The accessibility tests and `npm run screenshots` take the same tours. */
+/** A tour shows every page and state in turn. The accessibility tests and `node scripts/screenshots.ts` take the same tours. */
 import type { Page } from "playwright-core";
 
 export interface Visitor {

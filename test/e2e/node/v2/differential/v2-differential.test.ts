@@ -1,6 +1,6 @@
 /**
  * Sends generated v2 requests to etcd 3.4 and another server in lockstep, and compares the responses byte by byte. The
- * comparison is tested first: the differences of etcd 3.5 must be found. `npm run differential -- --against 3.4`
+ * comparison is tested first: the differences of etcd 3.5 must be found. `node scripts/differential.ts --against 3.4`
  * compares two etcd 3.4.
  */
 import { expect, test } from "vitest";

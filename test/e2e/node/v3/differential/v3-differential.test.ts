@@ -1,7 +1,7 @@
 /**
  * Sends generated v3 requests to etcd 3.5 and another server in lockstep. It compares responses, revisions, errors,
  * watches and the hash of the history. The comparison itself is tested first.
- * `npm run differential -- --api v3 --against 3.5` compares two etcd 3.5.
+ * `node scripts/differential.ts --api v3 --against 3.5` compares two etcd 3.5.
  */
 import { expect, test } from "vitest";
 import {

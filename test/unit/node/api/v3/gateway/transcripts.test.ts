@@ -11,7 +11,7 @@ import { serveGateway } from "./support/serve.ts";
 
 const folder = join(import.meta.dirname, "transcripts");
 
-// cluster.txt needs a real cluster, so only the interop test replays it.
+// cluster.txt needs a real cluster, so only test/e2e replays it.
 test.each(["auth.txt", "json.txt", "kv.txt", "lease.txt", "../messages.txt"])(
   "the gateway reproduces etcd 3.5's responses in %s",
   async (file) => {
