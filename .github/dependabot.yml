@@ -16,7 +16,7 @@ updates:
       - { dependency-name: "@types/node", update-types: ["version-update:semver-major"] }
 
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /.github/actions/*]
     schedule: { interval: monthly }
     groups:
       actions: { patterns: ["*"] }

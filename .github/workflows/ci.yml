@@ -14,15 +14,17 @@ defaults:
     shell: bash
 
 jobs:
-  check:
+  ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
+    # The tests need Debian 12's packages, and root to create namespaces.
+    container: { image: "node:26-bookworm", options: --privileged --init }
+    # .ci/run takes up to 20 minutes on two cores.
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
-        with: { node-version-file: .nvmrc, cache: npm }
-      - run: npm ci
-      - run: npm run check
+        with: { fetch-depth: 0 }
+      - uses: ./.github/actions/prepare-container
+      - run: .ci/run
 
   quick:
     strategy:
@@ -40,36 +42,5 @@ jobs:
       - uses: actions/setup-node@v5
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
-      # These tests of the stress tier depend most on the version of Node.
-      - run: npm test -- test/unit/{lib,wire,commands/serve,node/member}
-
-  stress:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-node@v5
-        with: { node-version-file: .nvmrc, cache: npm }
-      - run: npm ci
-      - run: npm run test:stress
-
-  programs:
-    name: ${{ matrix.tier }}
-    strategy:
-      fail-fast: false
-      matrix:
-        tier: [interop, smoke]
-    runs-on: ubuntu-24.04
-    # These tests need Debian 12's packages, and root to create namespaces.
-    container: { image: "node:26-bookworm", options: --privileged --init }
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v5
-      - run: git config --global --add safe.directory '*'
-      # SeaweedFS and etcd 3.1 come from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
-      - run: bash .ci/install --ci
-      - run: npm ci
-      - run: npm run test:${{ matrix.tier }}
-        env: { TEST_REQUIRE_PROGRAMS: "true" }
+      # These folders have the slow tests that depend most on the version of Node.
+      - run: npm test -- --project=slow test/unit/{lib,wire,cli/commands/serve,node/member}

@@ -20,17 +20,29 @@ jobs:
       - uses: actions/checkout@v5
       - run: npm audit --omit=dev
 
-  all:
+  tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          # Every story with every program would take too long for one job.
+          - TEST_MATRIX=true npm run test:all -- --shard=1/4
+          - TEST_MATRIX=true npm run test:all -- --shard=2/4
+          - TEST_MATRIX=true npm run test:all -- --shard=3/4
+          - TEST_MATRIX=true npm run test:all -- --shard=4/4
+          - npm run test:release
+          - npm run attacks
     runs-on: ubuntu-24.04
     container: { image: "node:26-bookworm", options: --privileged --init }
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
-      - run: git config --global --add safe.directory '*'
+      - uses: ./.github/actions/prepare-container
       - run: bash .ci/install
       - run: npm ci
-      - run: npm run test:all
+      - run: ${{ matrix.command }}
+        env: { TEST_REQUIRE_PROGRAMS: "true" }
 
   # Fixed seeds keep the other workflows steady, but only new ones find anything. Each job prints the seed that replays it.
   new-seeds:
@@ -41,8 +53,7 @@ jobs:
           # Without --of, this runs every simulator in turn, each for that long.
           - npm run sim -- --minutes 10
           - node scripts/fuzz.ts --minutes 30
-          - npm test
-          - npm run test:stress
+          - npm test -- test/unit/ test/sim/
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -65,6 +76,7 @@ jobs:
           - --of registry
           - --of replacement
           - --of upkeep --only 'etcd 3.5'
+          - --of upkeep --only 'etcd 3.7'
           - --of upkeep --only quorate
     runs-on: ubuntu-24.04
     container: { image: "node:26-bookworm", options: --privileged --init }
@@ -72,10 +84,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
-      - run: git config --global --add safe.directory '*'
-      # SeaweedFS comes from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
-        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
+      - uses: ./.github/actions/prepare-container
       - run: bash .ci/install
       - run: npm ci
       # Each week tries other seeds.
@@ -86,37 +95,3 @@ jobs:
           name: soak-${{ strategy.job-index }}
           path: .cache/soak
           include-hidden-files: true
-
-  newest-etcd:
-    strategy:
-      fail-fast: false
-      matrix:
-        script:
-          - test:interop
-          - test:system
-          - soak -- --of upkeep --only 'etcd 3.7' --minutes 30
-    runs-on: ubuntu-24.04
-    container: { image: "node:26-bookworm", options: --privileged --init }
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v5
-        with: { fetch-depth: 0 }
-      - run: git config --global --add safe.directory '*'
-      - if: startsWith(matrix.script, 'soak')
-        uses: mamba-org/setup-micromamba@v2
-        with: { init-shell: none, micromamba-binary-path: /usr/local/bin/micromamba }
-      - run: bash .ci/install
-      - name: Download the newest etcd 3.6 and 3.7
-        working-directory: /opt
-        run: |
-          etcd=https://github.com/etcd-io/etcd
-          for minor in 6 7; do
-            tag=$(git ls-remote --tags --refs "$etcd" | grep -oP "refs/tags/\Kv3\.$minor\.\d+$" | sort -V | tail -n 1)
-            name=etcd-$tag-linux-amd64
-            curl -fsSLO "$etcd/releases/download/$tag/$name.tar.gz"
-            curl -fsSL "$etcd/releases/download/$tag/SHA256SUMS" | sha256sum --check --ignore-missing
-            tar -xzf "$name.tar.gz" --no-same-owner
-            echo "ETCD_3$minor=$PWD/$name/etcd" >> "$GITHUB_ENV"
-          done
-      - run: npm ci
-      - run: npm run ${{ matrix.script }}
