@@ -34,8 +34,8 @@ const STAGES = {
   quick: { sequence: { groupOrder: 1 }, maxWorkers: CORES + 1, testTimeout: 60_000 },
   // Members that miss their heartbeats hold elections that no test asked for, so these get one worker per core.
   programs: { sequence: { groupOrder: 2 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
-  // An installation, a package build or a browser would starve another file's cluster.
-  alone: { sequence: { groupOrder: 3 }, maxWorkers: 1, maxConcurrency: 2, testTimeout: 360_000 },
+  // An installation, a package build or a browser would starve the clusters of the tests above, which use short timeouts.
+  release: { sequence: { groupOrder: 3 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
 };
 
 /** Gives each file its own process, in which `vi.mock` works. */
@@ -69,7 +69,7 @@ function project(name: string, include: string[], options: Options): TestProject
 // With the compile cache, only the first worker that loads a source file strips its types.
 process.env["NODE_COMPILE_CACHE"] = join(import.meta.dirname, ".cache/compile");
 
-const { quick, programs, alone } = STAGES;
+const { quick, programs, release } = STAGES;
 
 export default defineConfig({
   test: {
@@ -87,7 +87,7 @@ export default defineConfig({
       project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
       project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, ...OWN_PROCESS }),
       project("etcd-store", BOTH_STORES, { ...programs, globalSetup: "test/support/store-server.ts" }),
-      project("release", ["test/release/**/*.test.ts"], alone),
+      project("release", ["test/release/**/*.test.ts"], release),
     ],
   },
 });

@@ -2,6 +2,7 @@
  * What breaks only because time has passed? Each documented setup is created in the past, restarted in the present with
  * the same commands, and used. Whatever has stopped working must have said so in time, with advice that works.
  */
+
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -12,16 +13,22 @@ import { type EtcdBinaries, findProgram, QUORATE } from "#test/support/lab/binar
 import { PATIENT, READY } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { withoutSecret } from "#test/support/lab/quorate.ts";
 import { PUBLIC_HOST, SERVICE_URL, Site } from "./site.ts";
 
 const THIRTEEN_MONTHS = 396;
-const AGES = [
-  ["a day", 1],
-  ["8 days", 8],
-  ["91 days", 91],
-  ["13 months", THIRTEEN_MONTHS],
-] as const;
+/** The first two ages lie on either side of every lifetime. */
+const AGES = selectRows<[string, number]>(
+  [
+    ["a day", 1],
+    ["13 months", THIRTEEN_MONTHS],
+  ],
+  [
+    ["8 days", 8],
+    ["91 days", 91],
+  ],
+);
 
 /** The documented lifetimes, in days. */
 const LIFETIME = { token: 7, publicReport: 30, acmeCertificate: 90, certificate: 365 };

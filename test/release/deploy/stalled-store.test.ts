@@ -2,11 +2,11 @@
  * Stalls the store at each step of a bootstrap behind HAProxy. A founder that exits must get its place back, and a
  * founder that has run must not.
  */
+
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import {
-  ETCDS,
   type EtcdBinaries,
   etcd35,
   findProgram,
@@ -16,6 +16,7 @@ import {
 import { DUPLICATE, type Member, READY, startMember, WAITING } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { type Stall, StalledStore } from "./stalled-store.ts";
 
@@ -109,7 +110,8 @@ async function createToken(site: StalledStore, { token }: Step): Promise<string>
   return url;
 }
 
-test.concurrent.for([...ETCDS, ["quorate node", quorateNode] as const])(
+// etcd exits during an outage and the node waits, so these are two stories.
+test.concurrent.for([...selectPrograms("etcd 3.5", "etcd 3.4"), ...selectPrograms("quorate node")])(
   "%s forms its cluster wherever the store stalls, and is rejected once it has lost its data",
   { timeout: TIMEOUT_MS },
   async ([kind, found], context) => {

@@ -1,3 +1,0 @@
-import { typeShare } from "./type-share.ts";
-
-typeShare(import.meta.filename);
