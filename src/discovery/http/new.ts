@@ -80,16 +80,11 @@ export function handleCreateToken(services: HttpServices): HttpHandler {
     const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
     const owner = access.generateOwnerKey(idempotency?.ownerKey);
     const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
-    const once =
-      idempotency &&
-      (await discovery.createOnce({ ...wanted, ...idempotency.hashes }, idempotency.isGuessable));
+    const once = idempotency && (await discovery.createOnce({ ...wanted, ...idempotency.hashes }));
     const cluster = once?.cluster ?? (await discovery.create(wanted));
     // Return an owner key only if the stored token has one, because `--require-owner-key` may have changed since the
     // first request.
-    const ownKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
-    // Somebody who guesses the idempotency key of an existing token must not get its owner key, which could delete the
-    // token.
-    const ownerKey = idempotency?.isGuessable === true ? undefined : ownKey;
+    const ownerKey = cluster.ownerKeyHash && (idempotency?.ownerKey ?? owner?.key);
     const headers = {
       "Content-Type": "text/plain; charset=utf-8",
       "Cache-Control": "no-store",

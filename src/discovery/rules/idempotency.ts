@@ -18,11 +18,6 @@ export interface Idempotency {
    * The owner key. It is derived, because a repeated request must return the same one, and owner keys are never stored.
    */
   readonly ownerKey: string;
-  /**
-   * A guessable key cannot create a token. It still finds a token that an earlier version created, so that existing
-   * scripts keep their URLs.
-   */
-  readonly isGuessable: boolean;
 }
 
 /**
@@ -38,6 +33,12 @@ export function deriveIdempotency(header: string, request: CreateRequest, keyNam
     throw new RefusedError("bad_parameter", `the Idempotency-Key has ${key.length} characters`, {
       advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
     });
+  if (isGuessable(key))
+    throw new RefusedError(
+      "bad_parameter",
+      "the Idempotency-Key is not random, and anybody who guesses it would get the token",
+      { advice: "create a key with `openssl rand -hex 16`" },
+    );
   const derive = (purpose: string, digits: number, ...values: unknown[]): string =>
     hash("sha256", JSON.stringify([`quorate ${purpose} 1`, keyName, key, ...values])).slice(0, digits);
   const { size, label = "", domain, clientPort, srvName = "", members: listed = [] } = request;
@@ -48,7 +49,6 @@ export function deriveIdempotency(header: string, request: CreateRequest, keyNam
       parametersHash: derive("parameters", 16, size, label, domain, clientPort, srvName, members),
     },
     ownerKey: derive("owner key", 48),
-    isGuessable: isGuessable(key),
   };
 }
 
@@ -73,13 +73,5 @@ export function rejectUsedKey(): never {
     "idempotency_key_used",
     "this Idempotency-Key already created a token with other parameters",
     { advice: "repeat those parameters, or use a new key for a new cluster" },
-  );
-}
-
-export function rejectGuessableKey(): never {
-  throw new RefusedError(
-    "bad_parameter",
-    "the Idempotency-Key is not random, and anybody who guesses it would get the token",
-    { advice: "create a key with `openssl rand -hex 16`" },
   );
 }

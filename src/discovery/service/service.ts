@@ -38,7 +38,7 @@ import {
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { type EditedList, editMemberList } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
-import { getRepeatedCluster, rejectGuessableKey } from "../rules/idempotency.ts";
+import { getRepeatedCluster } from "../rules/idempotency.ts";
 import { extendCluster } from "../rules/lifetime.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
 import { RetryLaterError, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
@@ -193,14 +193,10 @@ export class Discovery extends LiveTokens {
    * Creates at most one token for the request's `idempotencyHash`, even if several front ends get the request at once.
    * @throws RefusedError like `create` and `getRepeatedCluster`.
    */
-  async createOnce(
-    request: CreateRequest,
-    isKeyGuessable = false,
-  ): Promise<{ cluster: TokenCluster; created: boolean }> {
+  async createOnce(request: CreateRequest): Promise<{ cluster: TokenCluster; created: boolean }> {
     const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
     try {
       let token = await this.registry.findTokenByIdempotencyHash(hash);
-      if (token === undefined && isKeyGuessable) rejectGuessableKey();
       try {
         if (token === undefined) return { cluster: await this.create(request), created: true };
       } catch (error) {

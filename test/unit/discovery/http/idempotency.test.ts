@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { toBearerHeader } from "#client/http/token-service.ts";
-import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { type HarnessOptions, openHarness } from "./harness.ts";
 
@@ -118,18 +117,5 @@ test.each([
   expect(await create("", key)).toMatchObject({
     status: 400,
     text: expect.stringContaining("is not random"),
-  });
-});
-
-test("a guessable key still returns the token that an earlier version created, but not its owner key", async () => {
-  const { create, discovery } = await open({ access: { requireOwnerKey: true } });
-  const key = "a".repeat(32);
-  const request = { size: 3, ownerKeyHash: "0".repeat(64) };
-  const { cluster } = await discovery.createOnce({ ...request, ...deriveIdempotency(key, request).hashes });
-  expect(await create("", key)).toEqual({
-    status: 200,
-    text: expect.stringContaining(cluster.token),
-    replayed: "true",
-    ownerKey: null,
   });
 });

@@ -8,8 +8,9 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
 import { awaitRejection, HOUR_MS, NOW } from "../support/make.ts";
 
+const KEY = "5d1c9e07b3a84f62c07e91ab48d3f625";
 const PLAIN = { size: 3 };
-const REQUEST = { ...PLAIN, ...deriveIdempotency("k".repeat(32), PLAIN).hashes };
+const REQUEST = { ...PLAIN, ...deriveIdempotency(KEY, PLAIN).hashes };
 
 function setUp() {
   const folder = createTemporaryFolder();
@@ -33,10 +34,9 @@ function setUp() {
 }
 
 test("the hashes of an idempotency key never change, because stored tokens depend on them", () => {
-  expect(deriveIdempotency("k".repeat(32), PLAIN, "team")).toEqual({
-    hashes: { idempotencyHash: "fa545764ba7170f2ea9040c798b0ddb4", parametersHash: "46ec37b65457ec89" },
-    ownerKey: "00bad9ba247cdbd9c1d71f9bf93e01f7bfb06b93cf2859b7",
-    isGuessable: true,
+  expect(deriveIdempotency(KEY, PLAIN, "team")).toEqual({
+    hashes: { idempotencyHash: "3157037a003f75eb0d5b9c366d3fbb5d", parametersHash: "b89ba1c9c7d76bd1" },
+    ownerKey: "ea1a19889797769aa4b2fd5635362cb917f46dd48eed0cc7",
   });
 });
 
