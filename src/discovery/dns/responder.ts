@@ -300,7 +300,7 @@ function getScopeName(zone: Zone, label: string | undefined): string {
   return zone.holdsDomains || label === undefined ? zone.name : label;
 }
 
-function getOrigin(cluster: Pick<TokenCluster, "token" | "isTokenLabel">, zone: Zone): string | undefined {
+function getOrigin(cluster: Pick<TokenCluster, "token">, zone: Zone): string | undefined {
   const label = getDnsLabel(cluster);
   return label && `${label}.${zone.name}`;
 }

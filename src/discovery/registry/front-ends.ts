@@ -65,7 +65,7 @@ export class FrontEnds {
 
   /**
    * Records another front end's description, and warns once if its access flags differ from ours.
-   * @param announced The other front end's `own`, which older versions do not send.
+   * @param announced The other front end's `own`.
    */
   receive(announced: unknown): void {
     if (!isJsonObject(announced)) return;

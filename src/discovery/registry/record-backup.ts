@@ -26,7 +26,7 @@ export async function recordBackup(registry: string | EtcdStoreOptions, time: nu
     for await (const line of createInterface({ input: service })) {
       if (line === "recorded") return;
       if (line === "still") service.write(`saved ${time}\n`);
-      else reply = line === "whole" ? "the running service is older than this command; restart it" : line;
+      else reply = line;
     }
     throw new EnvironmentError("backup_failed", reply);
   } finally {
@@ -42,7 +42,6 @@ function recordInFile(registry: string, time: number): void {
   const db = new Database(registry, { fileMustExist: true });
   try {
     db.pragma("locking_mode = EXCLUSIVE");
-    if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'activity'").get() === undefined) return;
     db.prepare("INSERT OR REPLACE INTO activity VALUES (?, ?)").run(LAST_BACKUP, JSON.stringify({ time }));
   } finally {
     db.close();

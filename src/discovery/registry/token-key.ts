@@ -6,10 +6,7 @@
 import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import { computeHashedLabel } from "../rules/dns-label.ts";
 
-/**
- * Returns a token's key in the index. A custom token is its own key. The same holds for a minted token that was stored
- * before labels were hashed, so if the hashed key is missing, callers must also try the token itself.
- */
+/** Returns a token's key in the index. A custom token is its own key. */
 export function tokenToKey(token: string): string {
   const label = computeHashedLabel(token);
   return label === undefined ? token : labelToKey(label);

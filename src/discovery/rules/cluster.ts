@@ -108,8 +108,6 @@ export interface TokenCluster {
   readonly expiresAt: number | undefined;
   /** The DNS domain that the cluster owns. Lower case, no trailing dot. */
   readonly domain: string | undefined;
-  /** Set for a token from before DNS labels were hashed. It remains its own label, which peer URLs may contain. */
-  readonly isTokenLabel?: true | undefined;
   /** The port in the client SRV records. The default is `--dns-client-port`. */
   readonly clientPort?: number | undefined;
   /** A suffix under which the SRV records are also published, for `--discovery-srv-name`. Lower case. */
@@ -148,12 +146,11 @@ export function isPermanent({ domain, signed, expiresAt }: TokenCluster): boolea
 /**
  * Whether the token is a list that its owner edits (dns-token.ts): it is complete although nobody has registered. The
  * stores have no field for this, so that it also holds for the tokens of version 0.5, and so that front ends of that version
- * publish the same names during an upgrade. A token that is its own DNS label is excluded, because anybody could edit it.
+ * publish the same names during an upgrade.
  */
 export function isDnsToken(cluster: TokenCluster): boolean {
   return (
     cluster.kind === "minted" &&
-    cluster.isTokenLabel !== true &&
     isPermanent(cluster) &&
     isSealed(cluster) &&
     !listRegisteredVoters(cluster).some(hasRegistered)

@@ -26,9 +26,6 @@ export function computeHashedLabel(token: string): string | undefined {
 }
 
 /** Returns the label under which a cluster is published, if it has one. */
-export function getDnsLabel({
-  token,
-  isTokenLabel,
-}: Pick<TokenCluster, "token" | "isTokenLabel">): string | undefined {
-  return isTokenLabel === true ? token : (computeHashedLabel(token) ?? getCustomLabel(token));
+export function getDnsLabel({ token }: Pick<TokenCluster, "token">): string | undefined {
+  return computeHashedLabel(token) ?? getCustomLabel(token);
 }

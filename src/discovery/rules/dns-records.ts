@@ -10,8 +10,7 @@ import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current
 import { getStoredReport } from "./signed/stored-messages.ts";
 
 /** Everything that a cluster's records depend on. It has no times, so its JSON only changes if DNS may change. */
-export interface PublishedCluster
-  extends Pick<TokenCluster, "token" | "isTokenLabel" | "domain" | "srvName" | "clientPort"> {
+export interface PublishedCluster extends Pick<TokenCluster, "token" | "domain" | "srvName" | "clientPort"> {
   /** The number of voting members that the cluster wants. */
   readonly size: number;
   readonly isSealed: boolean;
@@ -28,7 +27,6 @@ export interface PublishedCluster
 export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
   return {
     token: cluster.token,
-    isTokenLabel: cluster.isTokenLabel,
     domain: cluster.domain,
     srvName: cluster.srvName,
     clientPort: cluster.clientPort,

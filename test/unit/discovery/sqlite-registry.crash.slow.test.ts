@@ -8,7 +8,6 @@ import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
-import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
@@ -21,6 +20,7 @@ import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { ETCD, SQLITE } from "./support/crashable-store.ts";
+import { DUMPED_TOKEN, writeDumpedRegistry } from "./support/dumped-registry.ts";
 import { NOW, rules } from "./support/make.ts";
 import { newNumberedCluster, save } from "./support/numbered.ts";
 import { crashDuringCopy, crashDuringExpiry } from "./support/registry-crashes.ts";
@@ -202,22 +202,12 @@ test("every token can be found after a crash at any step of the token index's fl
   db.close();
 });
 
-const MIGRATIONS = readMigrations();
-
-test.for([0, 1, new Random(SEED).between(2, MIGRATIONS.length - 1)])(
+test.for([0, 19])(
   "a registry of format %i has its old or its new schema, and all its members, after a crash at any step of the first start",
   async (format) => {
-    const { token } = newNumberedCluster(1);
-    const create = (folder: string, until: number): string => {
-      const db = new Database(getRegistryPath(folder));
-      db.pragma("journal_mode = WAL");
-      migrate(db, "", MIGRATIONS.slice(0, 1));
-      db.exec(`
-        UPDATE registry SET last_index = 3;
-        INSERT INTO clusters (created_index, token, kind, size, created_at) VALUES (2, '${token}', 'minted', 3, 0);
-        INSERT INTO members VALUES (3, 2, 'a1', 'm1=http://m1:2380', 'm1', '["http://m1:2380"]', 0, '10.0.0.1', NULL, 1)`);
-      migrate(db, "", MIGRATIONS.slice(0, until));
-      db.close();
+    const create = (): string => {
+      const folder = createTemporaryFolder();
+      if (format > 0) writeDumpedRegistry(getRegistryPath(folder), "PRAGMA journal_mode = WAL");
       return folder;
     };
     const readSchema = (folder: string): unknown[] => {
@@ -228,8 +218,10 @@ test.for([0, 1, new Random(SEED).between(2, MIGRATIONS.length - 1)])(
       db.close();
       return [version, ...schema];
     };
-    const folder = format === 0 ? createTemporaryFolder() : create(createTemporaryFolder(), format);
-    const schemas = [readSchema(folder), readSchema(create(createTemporaryFolder(), MIGRATIONS.length))];
+    const folder = create();
+    const migrated = create();
+    await (await openSqliteStore(getRegistryPath(migrated))).close();
+    const schemas = [readSchema(folder), readSchema(migrated)];
 
     await crashAtEveryStep({
       storage: createFolderStorage(folder),
@@ -240,7 +232,7 @@ test.for([0, 1, new Random(SEED).between(2, MIGRATIONS.length - 1)])(
           // The previous version of quorate must still be able to start, until the migration is complete.
           expect(schemas).toContainEqual(readSchema(copy));
           const store = await openSqliteStore(getRegistryPath(copy));
-          const state = store.load(token);
+          const state = store.load(DUMPED_TOKEN);
           await store.close();
           expect(readSchema(copy)).toEqual(schemas[1]);
           return isCluster(state) ? state.members.map(({ name }) => name) : [];

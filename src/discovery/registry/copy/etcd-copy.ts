@@ -2,7 +2,6 @@
 
 import { randomUUID } from "node:crypto";
 import { HOURS_MAX } from "#discovery/rules/activity.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
@@ -150,10 +149,9 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async add({ state, index }: CopiedToken): Promise<void> {
-    const isOld = isCluster(state) && state.isTokenLabel === true;
     const record: TokenRecord = {
       format: FORMAT,
-      ...(!isOld && { isHashed: true }),
+      isHashed: true,
       hasRightExpiry: true,
       index,
       writes: [],
@@ -200,13 +198,10 @@ export class EtcdTarget implements CopyTarget {
     await this.#replaceMeta({ unfinishedCopy: randomUUID() }, deletions);
   }
 
-  /**
-   * Throws if the prefix is in use. It ignores the keys that a front end writes even without tokens, including
-   * `counts`, which only version 0.2 writes.
-   */
+  /** Throws if the prefix is in use. It ignores the keys that a front end writes even without tokens. */
   async #checkEmpty(): Promise<void> {
     const { prefix, activity, lock, meta, probe, updated, wallClock, zones } = this.#etcd.layout;
-    const ignored = [`${prefix}counts`, lock, meta, probe, updated, wallClock, zones];
+    const ignored = [lock, meta, probe, updated, wallClock, zones];
     const { pairs, count } = await this.#etcd.range({
       ...prefixSpan(prefix),
       limit: ignored.length + HOURS_MAX + 3,

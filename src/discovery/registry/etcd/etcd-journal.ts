@@ -133,7 +133,7 @@ export class EtcdJournal {
         const { modRevision = 0, value = "" } = pairs[0] ?? {};
         if (modRevision === since) return { tokens, before: this.#getView(next) };
         if (modRevision > next) continue;
-        // A front end of version 0.4 does not list its tokens.
+        // `quorate registry copy` does not list its tokens.
         if (modRevision < since || value === "") return undefined;
         const batch = JSON.parse(value) as Token[];
         for (const token of batch) tokens.add(token);
@@ -147,10 +147,7 @@ export class EtcdJournal {
   #getView(revision: number): RegistryView {
     const link = this.#link;
     const find: RegistryView["find"] = async (token) => {
-      // A token from before DNS labels were hashed has another key.
-      const keys = new Set([link.layout.tokenKey(token), link.layout.tokenKey(token, {})]);
-      const { ranges } = await link.readAll([...keys].map((key) => ({ key, revision })));
-      const [pair] = ranges.flatMap(({ pairs }) => pairs);
+      const [pair] = (await link.range({ key: link.layout.tokenKey(token), revision })).pairs;
       return toPublishedOrNothing(getRecordCluster(pair && parseRecord(token, pair.value)));
     };
     return {

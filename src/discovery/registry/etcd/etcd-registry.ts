@@ -246,9 +246,9 @@ export class EtcdRegistry implements Registry {
     return openEvictable(this.#link, this.#reader, networks, now, stopping);
   }
 
-  getCursorAfter({ token, isTokenLabel }: TokenCluster): string {
+  getCursorAfter({ token }: TokenCluster): string {
     const { layout } = this.#link;
-    return getCursorAfterKey(layout, layout.tokenKey(token, isTokenLabel === true ? {} : undefined));
+    return getCursorAfterKey(layout, layout.tokenKey(token));
   }
 
   // ---- writing
@@ -344,6 +344,7 @@ export class EtcdRegistry implements Registry {
     if (this.#isClosed) return;
     const [meta, updated] = ranges.map(({ pairs }) => pairs[0]);
     const { serialBase } = parseMeta(meta);
+    if (this.usage.olderDataError !== undefined) throw this.usage.olderDataError;
     const position = updated?.modRevision ?? 0;
     // Also detect a restore by the serial. The cluster's revision may not have decreased, because of `--bump-revision`
     // or the writes of other applications.

@@ -1,7 +1,7 @@
 /** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { StoreStats } from "../store.ts";
+import { StoreError, type StoreStats } from "../store.ts";
 import { HealthTally, type History, NetworkSums, predictHealth, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
@@ -25,6 +25,8 @@ export class EtcdUsage implements Usage, History {
   isCounting = true;
   readonly history: History = this;
   problem: string | undefined;
+  /** Set if the count has found data that this version rejects. The front end is then unavailable until its restart. */
+  olderDataError: StoreError | undefined;
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
   /** A revision that was not compacted when last tried, and since when it has been tried. */
@@ -123,7 +125,11 @@ export class EtcdUsage implements Usage, History {
         this.#count({ record, bytes: pair.value.length }, 1);
       }
       if (this.sums === sums) this.isCounting = this.#countedAt === undefined;
-    } catch {
+    } catch (error) {
+      if (error instanceof StoreError && error.code === "registry_older") {
+        this.olderDataError = error;
+        this.#link.recordProbeFailure(error);
+      }
       if (this.sums === sums) this.reset();
     }
   }

@@ -2,7 +2,6 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
 import { labelToKey, tokenToKey } from "../token-key.ts";
@@ -52,13 +51,8 @@ export class Layout {
     );
   }
 
-  /**
-   * Returns a token's key.
-   * @param record The token's stored record. Without it, the result is the key of a new token.
-   */
-  tokenKey(token: Token, record?: Pick<TokenRecord, "isHashed">): string {
-    const isOld = record !== undefined && record.isHashed !== true && isMintedToken(token);
-    return this.tokens.key + (isOld ? token : tokenToKey(token));
+  tokenKey(token: Token): string {
+    return this.tokens.key + tokenToKey(token);
   }
 
   /** Returns the key of the token with this hashed label. */
@@ -109,7 +103,7 @@ export class Layout {
   ): TxnOperation[] {
     const old = this.listPointers(before?.state);
     const wanted = this.listPointers(after?.state);
-    const own = this.tokenKey(token, before ?? after);
+    const own = this.tokenKey(token);
     return [
       after === undefined
         ? { type: "delete", key: own }

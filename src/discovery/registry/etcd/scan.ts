@@ -11,12 +11,13 @@ import type {
   TxnCondition,
   TxnOperation,
 } from "#wire/etcd/keyspace.ts";
+import { rejectOlderToken } from "../older-data.ts";
 import type { ReadEvictable, StatePage } from "../registry.ts";
 import type { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import type { EtcdTokenReader } from "./token-reader.ts";
-import { parseRecord, type TokenRecord } from "./token-record.ts";
+import { isOlderToken, parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
 /**
@@ -40,6 +41,7 @@ export interface ScannedToken {
 /**
  * Yields all tokens at one revision. The scan fails if that revision is compacted meanwhile.
  * @param at The revision to read, or 0 for the current one.
+ * @throws StoreError registry_older, so that no copy or zone transfer silently lacks a token.
  */
 export async function* scanTokens(
   range: (query: RangeQuery) => Promise<RangeResult>,
@@ -56,7 +58,9 @@ export async function* scanTokens(
       const { pairs, more } = await readSome(range, { key, end, revision });
       for (const pair of pairs) {
         const token = layout.parseToken(pair);
-        yield { token, pair, record: parseRecord(token, pair.value) };
+        const record = parseRecord(token, pair.value);
+        if (record === undefined && isOlderToken(pair.value)) rejectOlderToken(layout.prefix, token);
+        yield { token, pair, record };
       }
       key = more ? `${pairs.at(-1)?.key}\0` : end;
     }
@@ -176,7 +180,7 @@ export async function forgetTombstones<T extends StoredTombstone>(
     const success = batch.map(
       ({ token, record, modRevision }): TxnOperation => ({
         type: "txn",
-        compare: [{ key: link.layout.tokenKey(token, record), modRevision }],
+        compare: [{ key: link.layout.tokenKey(token), modRevision }],
         success: link.layout.buildOperations(token, record, undefined),
       }),
     );

@@ -145,8 +145,9 @@ export class StoreLink {
     const reason = getErrorMessage(error.cause ?? error);
     const failures = error.cause instanceof EtcdError ? listFailures(error.cause) : [];
     const kind = failures.some((each) => each instanceof OtherClusterError) ? "other_cluster" : error.code;
-    if (!this.#logged.has(kind))
-      this.logger.error("the registry's etcd cluster is unreachable", { error: reason });
+    const message =
+      kind === "registry_older" ? "cannot use the registry" : "the registry's etcd cluster is unreachable";
+    if (!this.#logged.has(kind)) this.logger.error(message, { error: reason });
     this.#logged.add(kind);
     this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);

@@ -2,7 +2,6 @@
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
-import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
@@ -90,23 +89,11 @@ export class EtcdTokenReader {
   read(token: Token, lane: ReadLane = "members"): Promise<TokenVersion> {
     return this.withPin(token, async () => {
       for (;;) {
-        const { pairs, revision } = await this.#find(token, lane);
+        const { pairs, revision } = await this.range({ key: this.#link.layout.tokenKey(token) }, lane);
         if (revision >= this.#completeSince)
           return this.remember(token, this.decode(token, pairs[0], revision));
       }
     });
-  }
-
-  /**
-   * Reads the token's hashed key, and then the key that older versions used. A token never moves between the two, so
-   * the reads need not share a revision.
-   */
-  async #find(token: Token, lane: ReadLane): Promise<RangeResult> {
-    const { layout } = this.#link;
-    const hashed = await this.range({ key: layout.tokenKey(token) }, lane);
-    if (hashed.pairs.length > 0 || !isMintedToken(token)) return hashed;
-    const old = await this.range({ key: layout.tokenKey(token, {}) }, lane);
-    return old.pairs.length > 0 ? old : hashed;
   }
 
   /** A linearizable read. Queries with the same `key` must be equal. @throws StoreError */

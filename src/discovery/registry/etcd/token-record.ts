@@ -25,7 +25,7 @@ export interface TokenRecord {
    * write was applied.
    */
   readonly writes: readonly string[];
-  /** Absent for a token from before DNS labels were hashed. Such a token is its own key and its own label. */
+  /** Says that a minted token's key and DNS label are its hash. Only the tokens of version 0.2 lack it. */
   readonly isHashed?: true;
   /** Absent for a token from before declared members made a token permanent. `parseRecord` then corrects its expiry. */
   readonly hasRightExpiry?: true;
@@ -77,8 +77,6 @@ const SIGNED = v.object({
 });
 
 const CLUSTER = v.object({
-  // Signed tokens have their own kind so that an older front end rejects them. If they were `custom`, it would let
-  // anybody change them.
   kind: v.picklist(["minted", "signed", "custom"]),
   size: INTEGER,
   createdIndex: INTEGER,
@@ -140,20 +138,29 @@ const RECORD = v.object({
 export function parseRecord(token: Token, value: string): TokenRecord | undefined {
   const record = parseJsonObject(value);
   if (!matchesSchema(RECORD, record) || record.state.token !== token) return undefined;
-  return upgradeRecord(record);
+  return hasUnhashedLabel(record) ? undefined : correctExpiry(record);
 }
 
-/** Applies to an older release's record what the migrations of SQLite apply to its rows. */
-function upgradeRecord(record: TokenRecord): TokenRecord {
-  let { state } = record;
-  if (!isCluster(state) || state.kind !== "minted") return record;
-  const { createdAt, members } = state;
-  if (record.isHashed !== true) state = { ...state, isTokenLabel: true };
-  // A declared member used to keep the token's creation time as its own, even after it had registered. The token's key
-  // in the schedule of expiries stays until it is due, and the sweep then deletes it.
-  if (record.hasRightExpiry !== true && members.some(({ registeredAt }) => registeredAt === createdAt))
-    state = { ...state, expiresAt: undefined };
-  return state === record.state ? record : { ...record, state };
+/** Whether `parseRecord` rejects the value because it is a token of version 0.2 that has not been deleted. */
+export function isOlderToken(value: string): boolean {
+  const record = parseJsonObject(value);
+  return matchesSchema(RECORD, record) && hasUnhashedLabel(record);
+}
+
+function hasUnhashedLabel(record: TokenRecord): boolean {
+  return record.isHashed !== true && getRecordCluster(record)?.kind === "minted";
+}
+
+/**
+ * Version 0.5 made the existing tokens with declared members permanent, but did not rewrite their records. Without this
+ * correction, they would expire and their clusters would lose their DNS names.
+ */
+function correctExpiry(record: TokenRecord): TokenRecord {
+  const cluster = getRecordCluster(record);
+  if (record.hasRightExpiry === true || cluster?.kind !== "minted") return record;
+  // In such a record, a declared member has the token's creation time as its own, even after it has registered.
+  const hasDeclaredMember = cluster.members.some(({ registeredAt }) => registeredAt === cluster.createdAt);
+  return hasDeclaredMember ? { ...record, state: { ...cluster, expiresAt: undefined } } : record;
 }
 
 /** Returns the cluster in a record, or undefined for a tombstone or a missing record. */

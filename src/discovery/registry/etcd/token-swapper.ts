@@ -123,7 +123,7 @@ export class TokenSwapper {
     if (base.record !== undefined) this.#reader.noteSentValue(token, value, record);
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
-    const compare = [{ key: layout.tokenKey(token, record), modRevision: base.modRevision }];
+    const compare = [{ key: layout.tokenKey(token), modRevision: base.modRevision }];
     if (claim !== undefined) compare.push({ key: layout.domainKey(claim), modRevision: 0 });
     const hash = base.record === undefined ? after?.idempotencyHash : undefined;
     if (hash !== undefined) compare.push({ key: layout.idempotencyKey(hash), modRevision: 0 });
@@ -153,7 +153,7 @@ export class TokenSwapper {
    * Sends a transaction, and repeats it unchanged if its response is lost. At most one copy can pass the comparison, so
    * a copy that arrives after the token has changed does nothing.
    */
-  async #send({ token, base, isWanted }: Swap, txn: Txn, weight: number): Promise<SendResult> {
+  async #send({ token, isWanted }: Swap, txn: Txn, weight: number): Promise<SendResult> {
     const link = this.#link;
     for (let wasRepeated = false; ; wasRepeated = true) {
       try {
@@ -163,7 +163,7 @@ export class TokenSwapper {
         if (!wasRepeated && hasCode(error, "registry_full"))
           return {
             result: {
-              ...(await this.#lookUp(link.layout.tokenKey(token, base.record))),
+              ...(await this.#lookUp(link.layout.tokenKey(token))),
               error: toError(error),
             },
             wasRepeated,

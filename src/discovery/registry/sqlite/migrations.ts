@@ -1,44 +1,49 @@
-/** Applies the schema migrations, `migrations/NNNN_NAME.sql`, at startup. */
+/** Applies `migrations/NNNN_NAME.sql` at startup. The first file creates the schema, and each later one changes it. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
+import type { Token } from "#discovery/rules/cluster.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
+import { rejectOlderFormat, rejectOlderToken } from "../older-data.ts";
 
 const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
+
+/** The format of version 0.5, which the first migration creates. */
+const OLDEST_FORMAT = 19;
 
 /** "quor" in ASCII. It identifies the file as a registry (https://www.sqlite.org/fileformat.html §1.3.9). */
 const APPLICATION_ID = 0x71_75_6f_72;
 
 export interface Migration {
-  /** The number in the file's name, from 1. */
+  /** The number in the file's name, which is the registry's format after this migration. */
   readonly version: number;
   readonly sql: string;
 }
 
-/** Reads all migrations. Their versions must start at 1 and have no gaps. */
+/** Reads all migrations. Their versions must start at OLDEST_FORMAT and have no gaps. */
 export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
   const files = readdirSync(folder)
     .filter((file) => /^\d{4}_.*\.sql$/.test(file))
     .toSorted();
   return files.map((file, at) => {
     const version = Number(file.slice(0, 4));
-    assert(version === at + 1, () => `migration ${file} is at position ${at + 1}: the numbers have a gap`);
+    const expected = OLDEST_FORMAT + at;
+    assert(
+      version === expected,
+      () => `migration ${file} should be number ${expected}: the numbers have a gap`,
+    );
     return { version, sql: readFileSync(join(folder, file), "utf8") };
   });
 }
 
 /**
- * Throws if the database belongs to another program or a newer quorate. It does not modify the file.
- * @throws EnvironmentError registry_newer, registry_foreign.
+ * Throws if the database belongs to another program, or is too new or too old. It does not modify the file.
+ * @throws EnvironmentError registry_newer, registry_older, registry_foreign.
  */
-export function checkRegistryFormat(
-  db: Database.Database,
-  path: string,
-  migrations: readonly Migration[] = readMigrations(),
-): void {
-  const newest = migrations.length;
+export function checkRegistryFormat(db: Database.Database, path: string): void {
+  const newest = readMigrations().at(-1)?.version ?? OLDEST_FORMAT;
   const version = readSchemaVersion(db);
   const application = Number(db.pragma("application_id", { simple: true }));
   const empty = db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1").get() === undefined;
@@ -54,25 +59,25 @@ export function checkRegistryFormat(
       `registry ${path}: it has format ${version}, but this version supports formats up to ${newest}`,
       { advice: "upgrade quorate or choose another --data-dir" },
     );
+  if (empty) return;
+  if (version < OLDEST_FORMAT) rejectOlderFormat(path, version);
+  const olderToken = db
+    .prepare<[], Token>("SELECT token FROM clusters WHERE is_token_label = 1 AND gone_at IS NULL")
+    .pluck()
+    .get();
+  if (olderToken !== undefined) rejectOlderToken(path, olderToken);
 }
 
-/**
- * Brings the file to the newest version in one transaction.
- * @throws EnvironmentError registry_newer, registry_foreign.
- */
-export function migrate(
-  db: Database.Database,
-  path: string,
-  migrations: readonly Migration[] = readMigrations(),
-): void {
-  const newest = migrations.length;
+/** Brings a file that has passed `checkRegistryFormat` to the newest format, in one transaction. */
+export function migrate(db: Database.Database, migrations: readonly Migration[] = readMigrations()): void {
   const work = db.transaction(() => {
-    checkRegistryFormat(db, path, migrations);
-    const version = readSchemaVersion(db);
-    if (version === newest) return;
-    for (const { sql } of migrations.slice(version)) db.exec(sql);
-    db.pragma(`application_id = ${APPLICATION_ID}`);
-    db.pragma(`user_version = ${newest}`);
+    const current = readSchemaVersion(db);
+    if (current === 0) db.pragma(`application_id = ${APPLICATION_ID}`);
+    for (const { version, sql } of migrations) {
+      if (version <= current) continue;
+      db.exec(sql);
+      db.pragma(`user_version = ${version}`);
+    }
   });
   work.immediate();
 }

@@ -1,7 +1,6 @@
 /**
  * Packs the files that the service generates into a backup: its admin key, and its ACME keys and certificate. They go
- * into a separate table, which no migration knows and earlier versions ignore, so a backup is still a single registry
- * file.
+ * into a separate table, which no migration knows, so a backup is still a single registry file.
  */
 import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,6 +8,7 @@ import Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import { readForeignPkiFile } from "#wire/pki/reloading.ts";
+import { checkRegistryFormat } from "./migrations.ts";
 import { withRegistryErrors } from "./sqlite-errors.ts";
 
 export interface ServiceFile {
@@ -64,6 +64,8 @@ export function readPackedFiles(file: string): ServiceFile[] {
 export function unpackServiceFiles(registry: string): string[] {
   const files = readPackedFiles(registry);
   if (files.length === 0) return [];
+  // A backup that the service is going to reject must stay complete.
+  useDatabase(registry, (db) => checkRegistryFormat(db, registry));
   const changes = restoreServiceFiles(files, dirname(registry));
   useDatabase(registry, (db) => db.exec("PRAGMA secure_delete = ON; DROP TABLE service_files"));
   return changes;

@@ -56,7 +56,7 @@ export function openRegistryFile(path: string, logger: Logger): Database.Databas
     // Check before configuring, because WAL mode is persistent and the file may belong to another program.
     checkRegistryFormat(db, path);
     configure(db);
-    migrate(db, path);
+    migrate(db);
     checkIntegrity(db, path);
     restrictToOwner(path, logger);
     return db;

@@ -26,7 +26,6 @@ export interface ClusterRow {
   readonly gone_at: number | null;
   readonly forget_at: number | null;
   readonly is_evicted: 1 | null;
-  readonly is_token_label: 1 | null;
   readonly client_port: number | null;
   readonly srv_name: string | null;
   readonly label: string | null;
@@ -89,7 +88,6 @@ export function toCluster(
     members,
     removed,
     sealedIndex: row.sealed_index ?? undefined,
-    ...(row.is_token_label === 1 && { isTokenLabel: true }),
     ...(row.srv_name !== null && { srvName: row.srv_name }),
     ...(row.idempotency_hash !== null && {
       idempotencyHash: row.idempotency_hash,

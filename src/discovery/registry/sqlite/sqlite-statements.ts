@@ -51,7 +51,9 @@ export function prepareStatements(db: Database.Database) {
       "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
     ),
     insertCluster: prepare<Values>(
-      "INSERT INTO clusters VALUES (?, ?, ?, ?, ?, ?, ?, ?, NULL, NULL, NULL, ?, ?, ?, ?, NULL, NULL, ?, ?, ?, ?, ?, NULL)",
+      `INSERT INTO clusters (created_index, token, kind, size, created_at, expires_at, domain_path, sealed_index,
+         client_port, label, created_by, owner_key_hash, srv_name, created_from, idempotency_hash, parameters_hash)
+       VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
     ),
     seal: prepare<[number | null, number]>("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
     setSize: prepare<[number, number]>("UPDATE clusters SET size = ? WHERE created_index = ?"),

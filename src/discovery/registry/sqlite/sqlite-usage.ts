@@ -49,7 +49,7 @@ export class SqliteUsage implements Usage {
     for (const course of courses.iterate()) this.health.add(course, 1);
   }
 
-  /** Writes the footprints of an older release's rows. Nothing else writes before that, so only the last can be missing. */
+  /** Fills the table after a migration has emptied it. Nothing else writes before that, so only the last rows can be missing. */
   #addMissing(readRows: ReadRows, logger: Logger): void {
     let rows = readRows(Number(this.#db.prepare("SELECT max(cluster) FROM footprints").pluck().get()));
     if (rows.size > 0)

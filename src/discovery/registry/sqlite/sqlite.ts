@@ -41,7 +41,7 @@ const MEMBER_LENGTH = 200;
 /**
  * Opens or creates the registry file and migrates it to the newest schema.
  * @param generationTokens How many new tokens start a flush of the token index.
- * @throws EnvironmentError registry_in_use, registry_newer, registry_foreign, registry_not_a_database,
+ * @throws EnvironmentError registry_in_use, registry_newer, registry_older, registry_foreign, registry_not_a_database,
  *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
  */
 export function openSqliteStore(
@@ -396,7 +396,6 @@ export class SqliteStore {
         after.label ?? null,
         after.createdBy ?? null,
         after.ownerKeyHash ?? null,
-        after.isTokenLabel === true ? 1 : null,
         after.srvName ?? null,
         after.createdFrom ?? null,
         after.idempotencyHash ?? null,

@@ -65,9 +65,7 @@ export class TokenIndex {
 
   /** Returns the creation index of the token's cluster, which is the key of its row. */
   find(token: string): number | undefined {
-    const key = tokenToKey(token);
-    // A token that was flushed before labels were hashed is its own key.
-    return this.#get(key) ?? (key === token ? undefined : this.#select.get(token)?.cluster);
+    return this.#get(tokenToKey(token));
   }
 
   /** @param label A hashed label. */
@@ -95,7 +93,7 @@ export class TokenIndex {
   /** Removes a token, unless it now refers to a newer cluster. */
   drop(token: string, cluster: number): void {
     const key = tokenToKey(token);
-    if (this.#drop.run(key, cluster).changes === 0) this.#drop.run(token, cluster);
+    this.#drop.run(key, cluster);
     // A rollback does not undo this, which is harmless because the tombstone has expired.
     for (const { clusters } of [this.#recent, this.#flushing ?? this.#recent])
       if (clusters.get(key) === cluster) clusters.delete(key);

@@ -1,8 +1,7 @@
 /** `quorate registry copy` and `quorate registry backup` between SQLite and a real etcd. */
 
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import Database from "better-sqlite3";
 import { expect, type TestContext, test } from "vitest";
 import {
   type CopiedToken,
@@ -13,7 +12,6 @@ import {
 import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/copy/etcd-copy.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
-import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { etcd35, findProgram, previousNode, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import {
@@ -83,21 +81,7 @@ test("a registry copy carries labels, key names, owner keys, idempotency keys an
   );
 });
 
-/** Writes a registry in the format of version 0.2, which has one complete token. */
-function writeOldRegistry(folder: string, token: string): void {
-  mkdirSync(folder, { mode: 0o700 });
-  const path = join(folder, "registry.db");
-  const db = new Database(path);
-  migrate(db, path, readMigrations().slice(0, 8));
-  db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, sealed_index)
-             VALUES (2, '${token}', 'minted', 1, ${Date.now()}, 3);
-           UPDATE registry SET last_index = 3;
-           INSERT INTO members (created_index, cluster, member_id, value, name, peer_urls, registered_at, client, answered)
-             VALUES (3, 2, 'a', 'a=http://10.0.0.1:2380', 'a', '["http://10.0.0.1:2380"]', ${Date.now()}, '', 1)`);
-  db.close();
-}
-
-test("a token of version 0.2 keeps its DNS name in both stores, and later tokens have only their hash", async (context) => {
+test("the tokens of the previous release keep their DNS names in both stores", async (context) => {
   const [lab, [[, previous], dig]] = openLab(
     context,
     requireBoth(requireBoth(etcd35, previousNode), findProgram("dig")),
@@ -111,8 +95,6 @@ test("a token of version 0.2 keeps its DNS name in both stores, and later tokens
       (await lab.ok(dig, ["+short", "@127.0.0.1", "-p", port, `_etcd-server._tcp.${domain}`, "SRV"])) !== ""
     );
   };
-  const old = "5e".repeat(16);
-  writeOldRegistry(join(lab.dir, "registry"), old);
   let service = await Quorate.start(lab, { binary: previous.etcd, dns: `127.0.0.1:${await getFreePort()}` });
   const created = [await create()];
   for (const [from, to, flags] of [
@@ -125,10 +107,10 @@ test("a token of version 0.2 keeps its DNS name in both stores, and later tokens
       await lab.ok(QUORATE, ["registry", "copy", "--from", from, "--to", to, "--store-prefix=/names/"]);
     service = await Quorate.start(lab, { flags });
     created.push(await create());
-    for (const token of [old, ...created]) {
+    for (const token of created) {
       const names = [`${token}.discovery.internal`, getTokenDomain(token)];
-      expect(await Promise.all(names.map(resolves))).toEqual([token === old, token !== old]);
-      expect(await service.fetchDomain(`/${token}`)).toBe(names[token === old ? 0 : 1]);
+      expect(await Promise.all(names.map(resolves))).toEqual([false, true]);
+      expect(await service.fetchDomain(`/${token}`)).toBe(getTokenDomain(token));
     }
   }
 });

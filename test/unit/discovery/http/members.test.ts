@@ -291,7 +291,6 @@ describe("a token of version 0.5", () => {
       "has a founder that registered",
       { members: old.members.map((member) => ({ ...member, from: "10.0.0.1" })) },
     ],
-    ["is revealed by its DNS name", { isTokenLabel: true }],
   ])("stays open if it %s", ([, changes]) => {
     expect(() => edit({ ...old, ...changes }, "b", "http://10.0.0.2:2380")).toThrow("an open token");
   });

@@ -19,12 +19,9 @@ describe("DNS labels of tokens", () => {
     expect(label).not.toContain(hashToken(token as Token));
   });
 
-  test.each([
-    [{ token: minted as Token, isTokenLabel: true } as const, minted],
-    [{ token: "discovery/my-cluster" as Token }, "my-cluster"],
-  ])("map %j to %s and back", (cluster, label) => {
-    expect(getDnsLabel(cluster)).toBe(label);
-    expect(plainLabelToToken(label)).toBe(cluster.token);
+  test("map a custom token to its name and back", () => {
+    expect(getDnsLabel({ token: "discovery/my-cluster" as Token })).toBe("my-cluster");
+    expect(plainLabelToToken("my-cluster")).toBe("discovery/my-cluster");
   });
 
   test.each([

@@ -56,7 +56,7 @@ test(
 );
 
 test(
-  "a secondary gets the whole zone after a change by a front end of version 0.4",
+  "a secondary gets the whole zone after a change that does not list its tokens",
   withSecondary(async (frontEnd, serve, { etcd }) => {
     etcd.write({ type: "put", key: LAYOUT.updated, value: "" });
     await createTokens(frontEnd, 1);

@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
@@ -16,7 +17,7 @@ import {
   newCluster,
   request,
 } from "#test/unit/discovery/support/make.ts";
-import { getTokenDomain, getTokenLabel } from "#test/unit/discovery/support/token-label.ts";
+import { getTokenDomain } from "#test/unit/discovery/support/token-label.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
@@ -393,24 +394,34 @@ describe("in housekeeping,", () => {
 });
 
 test(
-  "a token from before hashed labels keeps its key and its DNS name, until it is deleted",
-  inSimulatedTime(async (a, b, { etcd }) => {
-    const state = { ...newCluster(3), expiresAt: undefined };
-    const { token } = state;
+  "a token of version 0.2 stays unchanged, and makes front ends unavailable until it is deleted",
+  inSimulatedTime(async (_a, _b, site) => {
+    const { etcd, time } = site;
+    const cluster = newCluster(3);
+    const { token } = cluster;
     const key = LAYOUT.tokens.key + token;
-    etcd.write({ type: "put", key, value: JSON.stringify({ format: 1, index: 2, writes: [], state }) });
-    const other = await create(a);
-    await join(a, token, 1);
-    expect(await b.discovery.findByLabel(token)).toMatchObject({ members: [{ name: "m1" }] });
-    expect(await b.discovery.findByLabel(getTokenLabel(token))).toBeUndefined();
-    const first = await b.discovery.list({ limit: 1 });
-    const rest = await b.discovery.list({ limit: 9, cursor: first.next });
-    expect([...first.clusters, ...rest.clusters].map((each) => each.token).toSorted()).toEqual(
-      [token, other].toSorted(),
-    );
-    await a.discovery.deleteToken(token);
-    expect((await b.discovery.find(token)).type).toBe("gone");
-    expect(await b.discovery.findByLabel(token)).toBeUndefined();
-    expect(etcd.range(LAYOUT.tokens).count).toBe(2);
+    const store = (state: object) =>
+      etcd.write({ type: "put", key, value: JSON.stringify({ format: 1, index: 2, writes: [], state }) });
+    store(cluster);
+    const before = etcd.range(LAYOUT.tokens).pairs;
+    const frontEnd = await site.start();
+    await time.sleep(5000);
+    expect(() => frontEnd.registry.checkReady()).toThrow(`${hashToken(token)} has a DNS name of quorate 0.2`);
+    expect(await getOutcome(join(frontEnd, token, 1))).toBe("registry_older");
+    expect(frontEnd.logged).toEqual(["cannot use the registry"]);
+    expect(etcd.range(LAYOUT.tokens).pairs).toEqual(before);
+
+    store({ token, reason: "deleted", at: 0, forgetAt: YEAR_MS });
+    const restarted = await site.start();
+    await time.sleep(5000);
+    expect(() => restarted.registry.checkReady()).not.toThrow();
+  }),
+);
+
+test(
+  "a new record has the marks without which version 0.5 would change its DNS name and its expiry",
+  inSimulatedTime(async (a, _b, { etcd }) => {
+    const [pair] = etcd.range({ key: LAYOUT.tokenKey(await create(a)) }).pairs;
+    expect(JSON.parse(pair?.value ?? "")).toMatchObject({ format: 1, isHashed: true, hasRightExpiry: true });
   }),
 );

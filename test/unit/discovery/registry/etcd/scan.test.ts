@@ -17,7 +17,13 @@ test("scanning or paging through a large registry returns every token once", asy
     ...Array.from({ length: 450 }, (_, n) => `aa${n}`),
   ];
   for (const token of tokens) {
-    const value = JSON.stringify({ format: 1, index: 2, writes: [], state: { ...newCluster(3), token } });
+    const value = JSON.stringify({
+      format: 1,
+      isHashed: true,
+      index: 2,
+      writes: [],
+      state: { ...newCluster(3), token },
+    });
     etcd.write({ type: "put", key: layout.tokens.key + token, value });
   }
   const scanned = await collectAll(

@@ -47,7 +47,7 @@ test("a record with a random value in any field is either rejected or safe to us
   fc.assert(property, { numRuns: 1000 });
 });
 
-test("an older release's token with listed members survives its expiry, and its other tokens do not", async () => {
+test("a token that version 0.5 made permanent without rewriting it survives its expiry, and others do not", async () => {
   const site = new Deployment();
   onTestFinished(() => site.stop());
   const { time, etcd } = site;

@@ -16,7 +16,6 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
-import type { Token } from "#discovery/rules/cluster.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster, request, withRegistrations } from "#test/unit/discovery/support/make.ts";
@@ -138,7 +137,7 @@ describe("opening the registry fails", () => {
       "registry_newer",
       (path) => {
         const db = new Database(path);
-        migrate(db, path);
+        migrate(db);
         db.pragma("user_version = 99");
         db.close();
       },
@@ -181,13 +180,13 @@ describe("opening the registry fails", () => {
   test("on a newer format, and leaves the file unchanged", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
-    migrate(db, path);
+    migrate(db);
     db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
     const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.message).toContain(
-      `format 999, but this version supports formats up to ${readMigrations().length}`,
+      `format 999, but this version supports formats up to ${readMigrations().at(-1)?.version}`,
     );
     expect(readFileSync(path)).toEqual(before);
   });
@@ -232,119 +231,6 @@ describe("opening the registry fails", () => {
     const error = await catchEnvironmentError(openSqliteStore(path));
     expect(error.code).toBe("registry_corrupt");
     expect(error.message).toContain("its last index is 4, but it contains event 10");
-  });
-});
-
-describe("migrations", () => {
-  test("keep a token that has a report and a founder key, as an open token", async () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const { token } = newCluster(1);
-    const db = new Database(path);
-    migrate(db, path, readMigrations().slice(0, 8));
-    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, report, wanted_size)
-               VALUES (2, '${token}', 'minted', 1, 0, '{"count":1}', 5);
-             UPDATE registry SET last_index = 3;
-             INSERT INTO members VALUES (3, 2, 'a', 'a=http://a:1', 'a', '["http://a:1"]', 0, '', NULL, 1, 'v2', NULL, 'ab')`);
-    db.close();
-    const store = await openSqliteStore(path);
-    onTestFinished(() => store.close());
-    expect(store.load(token)).toMatchObject({ kind: "minted", size: 1, members: [{ name: "a" }] });
-  });
-
-  test("are rolled back together if one fails", () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const db = new Database(path);
-    onTestFinished(() => {
-      db.close();
-    });
-    const broken = [
-      ...readMigrations(),
-      { version: 2, sql: "CREATE TABLE more (a); SELECT * FROM nowhere;" },
-    ];
-    expect(() => migrate(db, path, broken)).toThrow("nowhere");
-    expect(db.prepare("SELECT count(*) AS n FROM sqlite_schema").get()).toEqual({ n: 0 });
-    expect(db.pragma("user_version", { simple: true })).toBe(0);
-  });
-
-  test("leave an existing token under its own DNS label, whether or not it was in the index", async () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const db = new Database(path);
-    migrate(db, path, readMigrations().slice(0, 2));
-    const tokens = ["a", "b"].map((digit) => digit.repeat(32) as Token);
-    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at)
-               VALUES (2, '${tokens[0]}', 'minted', 3, 0), (3, '${tokens[1]}', 'minted', 3, 0);
-             INSERT INTO token_index VALUES ('${tokens[0]}', 2);
-             UPDATE registry SET last_index = 3, indexed_until = 2`);
-    db.close();
-    const store = await openStore(path);
-    for (const token of tokens) expect(store.load(token)).toMatchObject({ token, isTokenLabel: true });
-  });
-
-  test("make the tokens with listed members permanent, whether or not those have registered", async () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const db = new Database(path);
-    migrate(db, path, readMigrations().slice(0, 15));
-    const tokens = ["a", "b", "c"].map((digit) => digit.repeat(32) as Token);
-    const member = `'a', 'a=http://a:1', 'a', '["http://a:1"]'`;
-    db.exec(`INSERT INTO clusters (created_index, token, kind, size, created_at, expires_at)
-               VALUES (2, '${tokens[0]}', 'minted', 1, 50, 99), (4, '${tokens[1]}', 'minted', 1, 50, 99),
-                      (6, '${tokens[2]}', 'minted', 1, 50, 99);
-             INSERT INTO members (created_index, cluster, member_id, value, name, peer_urls, registered_at, client, answered)
-               VALUES (3, 2, ${member}, 50, '', 0), (5, 4, ${member}, 50, '10.0.0.1', 1), (7, 6, ${member}, 51, '10.0.0.1', 1);
-             UPDATE registry SET last_index = 7`);
-    db.close();
-    const store = await openStore(path);
-    expect(tokens.map((token) => store.load(token))).toMatchObject([
-      { expiresAt: undefined },
-      { expiresAt: undefined },
-      { expiresAt: 99 },
-    ]);
-  });
-
-  test("count the tokens of an older release, and go on after a start that was cut short", async () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const change = (sql: string, migrations = readMigrations()): void => {
-      const db = new Database(path);
-      migrate(db, path, migrations);
-      db.exec(sql).close();
-    };
-    change(
-      `WITH RECURSIVE n (i) AS (VALUES (2) UNION SELECT i + 1 FROM n WHERE i < 251)
-       INSERT INTO clusters (created_index, token, kind, size, created_at, created_from)
-         SELECT i, printf('%032x', i), 'minted', 1, 50, iif(i % 5, '192.0.2.1', NULL) FROM n;
-       UPDATE registry SET last_index = 251`,
-      readMigrations().slice(0, 15),
-    );
-    const first = await openStore(path);
-    expect([...first.usage.sums.networks].map(([network, sum]) => [network, sum.permanentTokens])).toEqual([
-      ["", 0],
-      ["192.0.2.0/24", 200],
-    ]);
-    await first.close();
-    change("DELETE FROM footprints WHERE cluster > 120");
-    expect((await openStore(path)).usage.sums).toEqual(first.usage.sums);
-  });
-
-  test("that were already applied are skipped", () => {
-    const path = join(createTemporaryFolder(), "registry.db");
-    const db = new Database(path);
-    onTestFinished(() => {
-      db.close();
-    });
-    migrate(db, path);
-    const next = [
-      ...readMigrations(),
-      { version: readMigrations().length + 1, sql: "CREATE TABLE more (a INTEGER)" },
-    ];
-    migrate(db, path, next);
-    migrate(db, path, next);
-    expect(db.pragma("user_version", { simple: true })).toBe(next.length);
-  });
-
-  test("with a gap in their numbers are rejected", () => {
-    const folder = createTemporaryFolder();
-    writeFileSync(join(folder, "0002_late.sql"), "");
-    expect(() => readMigrations(folder)).toThrow("gap");
   });
 });
 
