@@ -2,8 +2,8 @@
 # Builds the previous release and its packages in .cache/previous-release, for the tests of upgrades. Keeps a finished build.
 set -eu
 # `npm version` rewrites these two lines.
-# Version 0.4.0.
-commit=46c2612a
+# Version 0.5.0.
+commit=b7cddfca
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release
@@ -13,7 +13,5 @@ mkdir -p $target
 git archive $commit | tar -x -C $target
 cd $target
 npm ci --no-audit --no-fund --loglevel=error
-# These packages are only for tests. A variable, unlike the flag, does not disturb versions that have no test builds.
-export PACKAGE_TEST_BUILD=true
-for format in deb archive; do npm run --silent package -- --only $format --compression 0; done
+for format in deb archive; do npm run --silent package -- --test-build --only $format --compression 0; done
 touch built-$commit

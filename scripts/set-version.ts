@@ -8,7 +8,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { UsageError } from "#lib/errors.ts";
 import { runMain } from "./run-main.ts";
 
-const PATHS = ["README.md", "docs", "deploy", "test/release/guides"];
+/** The results of benchmarks are left out, because they name the version that was measured. */
+const PATHS = ["README.md", "docs", ":!*/bench-*.json", "deploy", "test/release/guides"];
 /** A whole version, and not a part of an address such as 10.0.2.0. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
 

@@ -52,7 +52,7 @@ spec:
             matchLabels: { app: quorate-discovery }
       containers:
         - name: quorate
-          image: registry.example.com/quorate:0.5.0
+          image: registry.example.com/quorate:0.6.0
           args:
             - serve
             - --listen-http=http://0.0.0.0:8087

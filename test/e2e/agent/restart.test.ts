@@ -11,7 +11,6 @@ import {
   quorateNode,
   requireBoth,
 } from "#test/support/lab/binaries.ts";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { type Finished, type Lab, openLab } from "#test/support/lab/lab.ts";
 import { DefaultCluster, type DefaultMachine, type MachineOptions } from "./default-cluster.ts";
 import { awaitFindings, awaitHealthy, expectExit } from "./operator.ts";
@@ -30,12 +29,6 @@ class Unit {
     this.#cluster = cluster;
     this.settings = settings;
     this.machine = this.#start(name);
-  }
-
-  /** Does what `systemctl restart` does. */
-  async restart(): Promise<void> {
-    await this.machine.program.stop();
-    this.machine = this.#start(this.machine.name);
   }
 
   #start(name: string): DefaultMachine {
@@ -175,7 +168,7 @@ test("a restart stops at a member whose etcd would ignore the revoked certificat
   expect((await awaitFindings(cluster, ["revoked_ignored"])).state).toBe("degraded");
 });
 
-test("agents of the previous release heal together with new ones, and are restarted by hand", async (context) => {
+test("agents of the previous release heal together with new ones, and a restart upgrades them", async (context) => {
   const [lab, [kind, { etcd: quorate }]] = openLab(context, requireBoth(etcd35, previousNode));
   const cluster = await DefaultCluster.open(lab, kind, 3);
   const current = { flags: ["--replace-after=5s"] };
@@ -199,20 +192,7 @@ test("agents of the previous release heal together with new ones, and are restar
 
   const units = [b, d, e];
   for (const unit of units) unit.settings = current;
-  const command = cluster.startCommand(...RESTART);
-  for (const waiting = new Set([b, e]); waiting.size > 0; ) {
-    const asked = await eventually(
-      "the command asks for a restart",
-      () =>
-        Promise.resolve(
-          [...waiting].find(({ machine }) => command.output.includes(`member\` on ${machine.name} now`)),
-        ),
-      SLOW_POLL_MS,
-    );
-    waiting.delete(asked);
-    await asked.restart();
-  }
-  expect(await command.exited).toMatchObject({ code: 0 });
+  expectExit(await restart(cluster), 0, /b is back; quorate is now /);
   expect(units.map(({ starts }) => starts)).toEqual([2, 2, 2]);
   expect((await awaitHealthy(cluster)).findings).toEqual([]);
 });

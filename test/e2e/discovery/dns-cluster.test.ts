@@ -1,45 +1,22 @@
 /** Real etcd that has booted from a DNS token, with the tools that an operator uses on it, and across an upgrade. */
-import { spawnSync } from "node:child_process";
-import { symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { containing, runDoctor } from "#test/e2e/cli/doctor/examine.ts";
-import { etcd35, type Found, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
+import { etcd35, previousNode, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
 import { type Member, PATIENT, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
-import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { ROOT } from "#test/unit/cli/support/command.ts";
 
 const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 const SPARE = "10.0.1.13";
 const ENDPOINT = "http://10.0.1.10:2379";
 const MEMBERS = `size=3&${ADDRESSES.map((address, at) => `member=infra${at}=http://${address}:2380`).join("&")}`;
 
-/** Version 0.5.0, which named its members' hosts after the IDs that it had predicted. */
-const OLD_COMMIT = "b7cddfca";
-const oldCommit: Found<string> =
-  spawnSync("git", ["cat-file", "-e", OLD_COMMIT], { cwd: ROOT }).status === 0
-    ? { type: "found", value: OLD_COMMIT }
-    : { type: "missing", reason: "this clone lacks the history of version 0.5.0", isOptional: true };
-
-/** Returns a program that runs the sources of a commit with this clone's dependencies. */
-async function checkOut(lab: Lab, commit: string): Promise<string> {
-  await lab.ok("sh", ["-c", 'git -C "$0" archive --prefix=old/ "$1" | tar -x', ROOT, commit]);
-  symlinkSync(join(ROOT, "node_modules"), join(lab.dir, "old/node_modules"));
-  const program = join(lab.dir, "old-quorate");
-  writeFileSync(program, `#!/bin/sh\nexec "${process.execPath}" "${lab.dir}/old/src/main.ts" "$@"\n`, {
-    mode: 0o755,
-  });
-  return program;
-}
-
 async function openSite(context: TestContext) {
   const [lab, [, etcd]] = openLab(context, requireBoth(namespaces, etcd35));
   const place = await openNamespace(lab, { addresses: [...ADDRESSES, SPARE], nameserver: "127.0.0.1" });
   let members: readonly Member[] = [];
   return {
-    lab,
     serve: (binary = QUORATE) =>
       Quorate.start(lab, {
         binary,
@@ -64,14 +41,14 @@ async function openSite(context: TestContext) {
   };
 }
 
-test.concurrent("a cluster that booted from the names of 0.5.0 restarts after the upgrade, and after an edit", async (context) => {
-  const { lab, serve, startAll, etcdctl } = await openSite(context);
-  const old = await serve(await checkOut(lab, requireFound(context, oldCommit)));
+test.concurrent("a cluster that booted from the names of the previous release restarts after the upgrade, and after an edit", async (context) => {
+  const { serve, startAll, etcdctl } = await openSite(context);
+  const old = await serve(requireFound(context, previousNode).etcd);
   const url = await old.newToken(MEMBERS);
   const domain = await old.fetchDomain(url);
   await startAll(domain);
   await etcdctl("put", "greeting", "hello");
-  const peerUrl = /infra2, (http:\/\/[0-9a-f]+\.dns\S+),/.exec(await etcdctl("member", "list"))?.[1];
+  const peerUrl = /infra2, (http:\/\/\w+\.dns\S+),/.exec(await etcdctl("member", "list"))?.[1];
 
   await old.program.stop("SIGTERM");
   const service = await serve();

@@ -11,7 +11,7 @@ import { probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
 import { equippedServers } from "#test/support/lab/server.ts";
-import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
+import { findSection, openDataCenter, type Terminal } from "./data-center.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const PREVIOUS = join(ROOT, ".cache/previous-release/release");
@@ -36,7 +36,7 @@ for ((i = 0; ; i++)); do
   sleep 0.1
 done &`;
 
-test("a cluster of 0.4 is upgraded, gets new settings and a new etcd, revokes a certificate, and is restored", {
+test("a cluster of the previous release is upgraded, gets new settings and a new etcd, revokes a certificate, and is restored", {
   timeout: 1_500_000,
 }, async (context) => {
   if (!existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
@@ -64,13 +64,13 @@ test("a cluster of 0.4 is upgraded, gets new settings and a new etcd, revokes a 
   await onAll("systemctl enable --now quorate-member");
   await operator.type(`quorate status${WAIT}`, "…is healthy.…");
   await operator.follow(findSection(PRODUCTION, "Connect an application"));
-  await hosts[0]?.type("quorate backup --now", "…");
+  await hosts[0]?.type("quorate backup now", "…");
   await operator.type("OLD_BACKUP=$(quorate backup list 2> /dev/null | awk 'NR == 2 { print $1 }')");
   await operator.type(WRITER);
 
-  await measure(operator, "upgrade quorate from 0.4", async () => {
+  await measure(operator, "upgrade quorate", async () => {
     await onAll("apt-get install -y ./quorate_*.deb");
-    await restartByHand(operator, hosts);
+    await restart("quorate is now ");
   });
 
   // The last pause lets the next piece be stored before the machines restart.
@@ -165,16 +165,4 @@ async function measure(operator: Terminal, name: string, change: () => Promise<v
   expect(times.length).toBeGreaterThan(1);
   const seconds = Math.round((performance.now() - startMs) / 1000);
   console.log(`${name}: ${seconds} s, ${times.length} writes, the slowest took ${Math.max(...times)} ms`);
-}
-
-/** Runs `quorate restart`, and restarts each machine when the command asks for that. */
-async function restartByHand(operator: Terminal, hosts: readonly Host[]): Promise<void> {
-  await operator.type("quorate restart --yes > restart.log 2>&1 & RESTART=$!");
-  const readAsked = "grep -o 'on infra. now' restart.log | uniq";
-  for (let count = 1; count <= hosts.length; count++) {
-    await operator.type(`${readAsked} | wc -l${WAIT}`, String(count));
-    const asked = await operator.read(`${readAsked} | tail -1 | tr -dc 0-9`);
-    await hosts[Number(asked) - 1]?.type("systemctl restart quorate-member");
-  }
-  await operator.type("wait $RESTART; cat restart.log", "…quorate is now …Done: …");
 }
