@@ -57,7 +57,6 @@ A TARGET is one of:
   /var/lib/etcd                       a data directory
   quorate-member.service              a systemd unit or drop-in of a member or a discovery service
   /etc/default/etcd, etcd.conf.yml    a file of ETCD_ variables, or a YAML configuration
-  etcd.yaml, compose.yaml, user-data  a Kubernetes manifest, a compose file or a cloud-config
 
 Without a target, doctor checks the cluster in ETCDCTL_ENDPOINTS, with ETCDCTL_CACERT, ETCDCTL_CERT
 and ETCDCTL_KEY. If that is not set, it checks the join URL in QUORATE_JOIN_URL or

@@ -17,7 +17,7 @@ import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
 import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
-import { assessAgreement, assessNetwork, assessOldData, assessProxy } from "./assess/founders.ts";
+import { assessAgreement, assessOldData, assessProxy } from "./assess/founders.ts";
 import { assessStoredVersion } from "./assess/release.ts";
 import type { ExaminedMember } from "./assess/token.ts";
 import { addVerdict, assessAgents } from "./assess/verdict.ts";
@@ -38,18 +38,15 @@ import { tryAdvertised } from "./dry-run/advertised.ts";
 import { tryFirstStart } from "./dry-run/bootstrap.ts";
 import { tryDatabase } from "./dry-run/database.ts";
 import { tryDefaults } from "./dry-run/defaults.ts";
-import { tryFiles, withLocalPaths } from "./dry-run/files.ts";
+import { tryFiles, withResolvedPaths } from "./dry-run/files.ts";
 import { tryJoiner } from "./dry-run/joiner.ts";
 import { type MemberState, tryListen } from "./dry-run/listen.ts";
 import { tryWildcard } from "./dry-run/wildcard.ts";
-import { type InspectedLaunch, type LaunchSite, SAMPLE_ADDRESS } from "./files/launch.ts";
+import type { InspectedLaunch } from "./files/launch.ts";
 import { findRelease } from "./find-release.ts";
 import { type Finding, type ReportSection, unchecked, warning } from "./finding.ts";
-import { getUrlHost, isLoopback, parseListedMembers } from "./hosts.ts";
+import { getUrlHost, parseListedMembers } from "./hosts.ts";
 import type { InspectedSettings } from "./read-node.ts";
-
-const RUN_THERE =
-  "run doctor where the member runs, or run `quorate doctor CLIENT_URL` after the member has started";
 
 /**
  * Returns the report's sections for one member.
@@ -63,19 +60,16 @@ export async function diagnoseNode(
   const { launch, config: given, join, derivedTls, key, findings } = await tryDefaults(node);
   const { site, origin } = launch;
   if (given === undefined) return [{ name: "flags", seen: origin, findings }];
-  const config = withLocalPaths(given, site);
-  const isVisible = [given.dataDir, given.walDir].every(
-    (path) => path === "" || site.localPath(path) !== undefined,
-  );
-  const disk = isVisible ? inspectDisk(config) : undefined;
-  const hasLog = disk?.identity !== undefined || disk?.damage !== undefined;
-  const isRegistered = isVisible && hasRegistered(config);
+  const config = withResolvedPaths(given, site);
+  const disk = inspectDisk(config);
+  const hasLog = disk.identity !== undefined || disk.damage !== undefined;
+  const isRegistered = hasRegistered(config);
   // A former proxy with a join URL may not stay a proxy: it checks at each start whether it can replace a member.
-  const staysProxy = disk?.kind === "proxy" && !join?.hasJoinUrl;
-  const isProxy = staysProxy || disk?.kind === "both" || (disk?.kind !== "member" && config.proxy !== "off");
-  const isUnknown = disk === undefined || disk.problem !== undefined;
+  const staysProxy = disk.kind === "proxy" && !join?.hasJoinUrl;
+  const isProxy = staysProxy || disk.kind === "both" || (disk.kind !== "member" && config.proxy !== "off");
+  const isUnknown = disk.problem !== undefined;
 
-  const files = await tryFiles(given, site, { ...derivedTls, key });
+  const files = await tryFiles(config, site, { ...derivedTls, key });
   const flags = assessFlags({
     config,
     hasJoinUrl: join?.hasJoinUrl === true,
@@ -84,23 +78,21 @@ export async function diagnoseNode(
     certificates: files.certificates,
     now: new Date(),
   });
-  const listen = await diagnoseListeners(config, site, { disk, isProxy, isRegistered }, options);
-  // A proxy is not a member, and a template's name and address are not known.
-  const self =
-    isProxy || site.isTemplate === true
-      ? undefined
-      : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
+  const listen = await diagnoseListeners(config, { disk, isProxy, isRegistered }, options);
+  const self = isProxy
+    ? undefined
+    : { name: config.name, urls: config.advertisePeerUrls, mayReturn: hasLog || isRegistered || isUnknown };
   const found = await diagnoseFounders(config, launch, self, hasLog ? disk : undefined, options);
   // A member with data can start without the secret. But without it, doctor can neither find the member's token nor
   // derive its certificates.
   const lacksSecret = join?.hasJoinUrl === true && key === undefined;
   const settings = [
     ...findings,
-    ...(hasLog || lacksSecret ? [] : await tryFirstStart(config, site, isProxy)),
-    ...(hasLog || isProxy ? [] : [...assessNetwork(config, site), ...assessAgreement(config, earlier)]),
+    ...(hasLog || lacksSecret ? [] : await tryFirstStart(config, isProxy)),
+    ...(hasLog || isProxy ? [] : assessAgreement(config, earlier)),
     ...files.findings,
     ...flags.findings,
-    ...(await tryWildcard(files.certificates, config, site)),
+    ...(await tryWildcard(files.certificates, config)),
     ...(site.account === undefined ? [] : tryAccount(config, site.account)),
     ...assessProxy(config, launch),
   ];
@@ -115,7 +107,7 @@ export async function diagnoseNode(
   // A failed or frozen member does not run, but its agent does.
   const hasAgent = !listen.isStopped || existsSync(getSocketPath(config.dataDir));
   const agents =
-    key !== undefined && site.network === "local" && !isUnknown && hasAgent
+    key !== undefined && !isUnknown && hasAgent
       ? assessAgents(await queryAgents(() => options.openAgents(key, config.dataDir), found.signed))
       : undefined;
   const context = { tls, clientTls, config, disk, isNew, isStopped: listen.isStopped, agents };
@@ -131,8 +123,8 @@ export async function diagnoseNode(
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
-    ...(isJoining && site.network === "local" ? [await tryJoiner(join, config, launch)] : []),
-    ...(site.network === "local" && !(lacksSecret && derivedTls?.peer)
+    ...(isJoining ? [await tryJoiner(join, config, launch)] : []),
+    ...(!(lacksSecret && derivedTls?.peer)
       ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
       : []),
   ];
@@ -148,23 +140,19 @@ function hasRegistered(config: NodeConfig): boolean {
 function diagnoseDisk(
   config: NodeConfig,
   launch: InspectedLaunch,
-  disk: DiskFacts | undefined,
+  disk: DiskFacts,
   found: FoundingPeers,
   isStopped: boolean,
 ): ReportSection {
   const { program, site } = launch;
-  if (disk === undefined)
-    return describeInvisibleDisk(
-      "not checked",
-      "the data directory is not visible on this machine, and old data in it would override these settings",
-      "run `quorate doctor DIRECTORY` on the machine that has the data",
-    );
-  if (disk.problem?.code === "EACCES" && (site.account !== undefined || site.localPath("/") === undefined))
-    return describeInvisibleDisk(
-      disk.dataDir,
+  if (disk.problem?.code === "EACCES" && site.account !== undefined) {
+    const finding = unchecked(
+      "data_dir_not_visible",
       `you do not have access to ${disk.dataDir}, but the member may run as another user`,
       "run doctor with sudo",
     );
+    return { name: "disk", seen: disk.dataDir, findings: [finding] };
+  }
   const section = assessDisk(disk, config.electionMs);
   const database = isStopped && disk.kind === "member" ? tryDatabase(config, disk, program) : [];
   const version = program === "etcd" && disk.kind === "member" ? diagnoseVersion(config, launch) : [];
@@ -189,33 +177,12 @@ function diagnoseVersion(config: NodeConfig, launch: InspectedLaunch): readonly 
   }
 }
 
-function describeInvisibleDisk(seen: string, what: string, fix: string): ReportSection {
-  return { name: "disk", seen, findings: [unchecked("data_dir_not_visible", what, fix)] };
-}
-
 async function diagnoseListeners(
   config: NodeConfig,
-  site: LaunchSite,
   state: MemberState,
   { timeoutMs }: DiagnoseOptions,
 ): Promise<{ readonly section: ReportSection; readonly isStopped: boolean }> {
-  const advertised = state.isProxy ? [] : await tryAdvertised(config, site, timeoutMs);
-  if (site.network !== "local") {
-    const location = site.network === "container" ? "in a container's network" : "on another machine";
-    const sample =
-      site.isTemplate === true
-        ? `; ${SAMPLE_ADDRESS} is a placeholder for values that are set at startup`
-        : "";
-    const skipped = unchecked(
-      "network_not_visible",
-      `the member runs ${location}, so doctor could not bind its ports, resolve its names or reach its peers`,
-      RUN_THERE,
-    );
-    return {
-      section: { name: "listen", seen: `not checked${sample}`, findings: [...advertised, skipped] },
-      isStopped: false,
-    };
-  }
+  const advertised = state.isProxy ? [] : await tryAdvertised(config, timeoutMs);
   const { pid, agentPid, findings } = await tryListen(config, state);
   let seen = "";
   if (pid !== undefined) seen = `the member is running as process ${pid}`;
@@ -238,13 +205,12 @@ async function diagnoseFounders(
   options: DiagnoseOptions,
 ): Promise<FoundingPeers> {
   const { discovery, discoveryV3, discoverySrv: domain, discoverySrvName: suffix } = config;
-  const { site } = launch;
   let found: FoundingPeers = {
     section: undefined,
     peers: listPeerAddresses(parseListedMembers(config.initialCluster)),
     isIncomplete: false,
   };
-  if (domain !== "" && site.network === "local") {
+  if (domain !== "") {
     const reader = launch.joinArgv === undefined ? launch.program : "quorate";
     found = await diagnoseDns({ domain, suffix, reader }, self, options);
     // The peers' certificates may be valid only for the addresses that the member will use.
@@ -258,27 +224,11 @@ async function diagnoseFounders(
   } else if (discovery !== "" || discoveryV3 !== undefined) {
     const token =
       discoveryV3 === undefined ? discovery : `${discoveryV3.token} at ${discoveryV3.endpoints.join(", ")}`;
-    const host = URL.parse(discoveryV3?.endpoints[0] ?? discovery)?.hostname ?? "";
-    const isInside =
-      site.network !== "local" &&
-      (isLoopback(host) || host === SAMPLE_ADDRESS || site.hosts?.has(host) === true);
-    const facts = isInside
-      ? undefined
-      : await (discoveryV3 === undefined
-          ? queryTokenAsMember(config, launch, options)
-          : queryTokenV3(discoveryV3, options.timeoutMs));
-    if (facts === undefined || (facts.type === "unreachable" && site.network !== "local")) {
-      const why = isLoopback(host)
-        ? `${host} is the member's own container or machine, and the discovery service may not run there`
-        : "the discovery service cannot be reached from this machine";
-      return {
-        ...found,
-        section: { name: "token", seen: token, findings: [unchecked("token_not_visible", why, RUN_THERE)] },
-      };
-    }
+    const facts = await (discoveryV3 === undefined
+      ? queryTokenAsMember(config, launch, options)
+      : queryTokenV3(discoveryV3, options.timeoutMs));
     found = diagnoseToken(token, facts, self, {
       usedDataDirs: data === undefined ? [] : [data.dataDir],
-      isForNewMachines: site.network === "remote" && self === undefined && config.proxy === "off",
       fallsBackToProxy:
         config.discoveryFallback === "proxy" &&
         (launch.program === "quorate" || launch.joinArgv !== undefined),
@@ -314,18 +264,14 @@ async function diagnoseFounders(
  * Adds the peers from the member's log, which are the peers that it will contact. The member's own URLs are included,
  * because a running member can list its peers.
  */
-function withStoredPeers(
-  found: FoundingPeers,
-  config: NodeConfig,
-  disk: DiskFacts | undefined,
-): FoundingPeers {
+function withStoredPeers(found: FoundingPeers, config: NodeConfig, disk: DiskFacts): FoundingPeers {
   if (found.isIncomplete) return found;
-  const stored = disk?.members?.current ?? [];
+  const stored = disk.members?.current ?? [];
   // Query the configured members only if the log has no other members. In that case, they may be the cluster that this
   // member was meant to join.
   const peers = [
     ...listPeerAddresses(stored),
-    ...((disk?.members?.added ?? 0) > 1 ? [] : found.peers),
+    ...((disk.members?.added ?? 0) > 1 ? [] : found.peers),
     ...listPeerAddresses([{ name: config.name, urls: config.advertisePeerUrls }]),
   ];
   return {

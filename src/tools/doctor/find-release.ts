@@ -12,17 +12,11 @@ const API_MODULE = "dep\tgo.etcd.io/etcd/api/v3\tv";
 const BINARY_BYTES_MAX = 128 * 1024 * 1024;
 
 /** Returns the minor version, such as `3.7`, or undefined if it is unknown. */
-export function findRelease({
-  image,
-  executable = "etcd",
-  site,
-  environment,
-}: InspectedLaunch): string | undefined {
-  if (image !== undefined) return /etcd[^/:]*:v?(3\.\d+)/.exec(image)?.[1];
+export function findRelease({ executable = "etcd", site, environment }: InspectedLaunch): string | undefined {
   const folders = (environment["PATH"] ?? process.env["PATH"] ?? "").split(delimiter);
   const binary = (executable.includes("/") ? [executable] : folders.map((folder) => join(folder, executable)))
-    .map((path) => site.localPath(path))
-    .find((path) => path !== undefined && existsSync(path));
+    .map((path) => site.resolvePath(path))
+    .find((path) => existsSync(path));
   return (binary === undefined ? undefined : readRelease(binary)) ?? /etcd-?v?(3\.\d+)/.exec(executable)?.[1];
 }
 

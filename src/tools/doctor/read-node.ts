@@ -11,14 +11,14 @@ import { listNamedListenUrls } from "#etcd/config/node-checks.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { FLAGS_BY_RULES, NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts";
-import { RefusedError, UsageError } from "#lib/errors.ts";
+import { UsageError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import type { LogFields } from "#lib/log/logger.ts";
 import { assessRelease } from "./assess/release.ts";
 import { usesDiscovery } from "./dry-run/bootstrap.ts";
-import { type InspectedLaunch, SAMPLE_ADDRESS } from "./files/launch.ts";
+import type { InspectedLaunch } from "./files/launch.ts";
 import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
 import { error, type Finding, unchecked, warning } from "./finding.ts";
@@ -36,6 +36,8 @@ export interface InspectedSettings {
   readonly findings: readonly Finding[];
 }
 
+/** Stands in for the address that the agent will choose. RFC 5737 reserves it for examples. */
+const SAMPLE_ADDRESS = "192.0.2.1";
 const FLAGS = new Map(Object.entries(NODE_FLAGS));
 /** Install scripts, wrappers and images read these variables, so they are not misspelt settings. */
 export const WRAPPER_VARIABLES =
@@ -56,16 +58,8 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
   );
   const readFile = (path: string): string => {
     findings.push(...assessOverridden(launch, path));
-    const text = site.embedded?.get(path);
-    const local = site.localPath(path);
-    if (text !== undefined) return text;
-    if (local !== undefined) return readConfigFile(local);
-    throw new RefusedError(
-      "file_not_understood",
-      `the settings are in ${path}, which is not visible on this machine`,
-    );
+    return readConfigFile(site.resolvePath(path));
   };
-  const defaultHost = site.network === "local" ? findDefaultHost : (): string => SAMPLE_ADDRESS;
   const rules = launch.program === "etcd" ? "etcd" : "quorate";
   try {
     if (reasons.length > 0) {
@@ -86,7 +80,7 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
       own.argv,
       own.environment,
       logger,
-      defaultHost,
+      findDefaultHost,
       (path) => own.file ?? readFile(path),
       rules,
     );
@@ -103,10 +97,7 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
   } catch (failure) {
     const { code, message, problem } = requireExpectedError(failure);
     if (code === "needs_agent") findings.push(describeNeedsAgent(launch, problem));
-    else
-      findings.push(
-        code === "file_not_understood" ? describeInvisibleSettings(message) : describeRejectedFlags(message),
-      );
+    else findings.push(describeRejectedFlags(message));
     return { launch, config: undefined, findings };
   }
 }
@@ -181,7 +172,6 @@ function assessWarning(launch: InspectedLaunch, message: string, fields: LogFiel
     ];
   }
   if (typeof dataDir === "string") {
-    if (launch.site.network === "remote") return [];
     const report = launch.program === undefined && launch.origin !== "" ? unchecked : warning;
     return [
       report(

@@ -21,9 +21,9 @@ export function readWrapper({
   return flags;
 }
 
-/** Returns the TLS files for the discovery service, as far as they are visible on this machine. */
+/** Returns the TLS files for the discovery service, with their paths resolved. */
 export function findServiceTlsFiles({ discoveryTls }: NodeConfig, launch: InspectedLaunch): TlsFiles {
-  const toLocalPath = (path = ""): string => path && (launch.site.localPath(path) ?? "");
+  const toLocalPath = (path = ""): string => path && launch.site.resolvePath(path);
   const bundle = toLocalPath(launch.environment["SSL_CERT_FILE"]);
   return {
     caFile: toLocalPath(discoveryTls.caFile) || (existsSync(bundle) ? bundle : ""),

@@ -10,7 +10,7 @@ import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type InspectedLaunch, LOCAL_SITE, parseInvocation } from "./files/launch.ts";
-import { findServiceUnit, readLaunches } from "./files/read-launches.ts";
+import { findServiceUnit, readLaunch } from "./files/read-launch.ts";
 import type { ServiceUnit } from "./files/unit.ts";
 import { error } from "./finding.ts";
 import { requireExpectedError } from "./node-messages.ts";
@@ -58,7 +58,7 @@ export function readSubject(
     if (existsSync(arg) || /^[^:]*\.service$/.test(arg)) {
       if (existsSync(arg) && statSync(arg).isDirectory()) subject.dataDirs.push(arg);
       else {
-        const { nodes = [], services = [] } = readFile(arg, environment);
+        const { nodes = [], services = [] } = readFile(arg);
         subject.nodes.push(...nodes);
         subject.services.push(...services);
       }
@@ -130,20 +130,21 @@ function parseCommandLaunch(command: readonly string[], environment: Environment
   };
 }
 
-function readFile(path: string, environment: Environment): Partial<Pick<Subject, "nodes" | "services">> {
+function readFile(path: string): Partial<Pick<Subject, "nodes" | "services">> {
   try {
     const service = findServiceUnit(path);
     if (service !== undefined) return { services: [service] };
-    return { nodes: readLaunches(path, environment).map((launch) => readNode(launch)) };
+    return { nodes: [readNode(readLaunch(path))] };
   } catch (failure) {
-    const { code, message } = requireExpectedError(failure);
+    const { code, problem, advice } = requireExpectedError(failure);
     const finding =
       code === "file_unreadable"
-        ? error(code, message, "pass a configuration file, and run doctor as a user that can read it")
+        ? error(code, problem, "pass a configuration file, and run doctor as a user that can read it")
         : error(
             "file_not_understood",
-            `doctor cannot check ${path}: ${message}`,
-            "if this file is meant to start a member, correct it, or pass the member's command line: `quorate doctor -- etcd --name …`; otherwise pass the unit of a member or a discovery service",
+            `doctor cannot check ${path}: ${problem}`,
+            advice ??
+              "if this file is meant to start a member, correct it, or pass the member's command line: `quorate doctor -- etcd --name …`; otherwise pass the unit of a member or a discovery service",
           );
     const launch = { ...parseCommandLaunch([], {}), origin: path };
     return { nodes: [{ launch, config: undefined, findings: [finding] }] };

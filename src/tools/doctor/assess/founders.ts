@@ -1,13 +1,13 @@
-/** Compares a member's `--initial-cluster` with its data, its network, and the settings of the other members. */
+/** Compares a member's `--initial-cluster` with its data and with the settings of the other members. */
 
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
 import type { DiskFacts } from "../collect/disk.ts";
-import { computeListedClusterId, usesDiscovery } from "../dry-run/bootstrap.ts";
-import type { InspectedLaunch, LaunchSite } from "../files/launch.ts";
+import { computeListedClusterId } from "../dry-run/bootstrap.ts";
+import type { InspectedLaunch } from "../files/launch.ts";
 import { adviseMovingData, error, type Finding, unchecked } from "../finding.ts";
-import { classifyReach, getUrlHost, parseListedMembers } from "../hosts.ts";
+import { parseListedMembers } from "../hosts.ts";
 
 /**
  * Reports data from a single-member cluster if the settings describe a larger cluster. The usual cause is a package
@@ -29,28 +29,6 @@ export function* assessOldData(
       `${dataDir} belongs to an earlier single-member cluster, so the member ignores ${flag}`,
       adviseMovingData(dataDir),
     );
-  }
-}
-
-/** Checks the peer URLs of a member in a container or on another machine, where doctor cannot try them. */
-export function* assessNetwork(config: NodeConfig, { network, hosts }: LaunchSite): Generator<Finding> {
-  const listed = parseListedMembers(config.initialCluster);
-  if (network === "local" || (listed.length < 2 && !usesDiscovery(config))) return;
-  const urls = [...config.advertisePeerUrls, ...listed.flatMap((each) => each.urls)];
-  // If only some URLs are unreachable, `assessReach` reports them.
-  if (urls.every((url) => classifyReach(url) !== "network"))
-    yield error(
-      "address_unreachable",
-      `${config.name} advertises ${config.advertisePeerUrls.join(", ")}, which other containers and machines cannot reach`,
-      "set --initial-advertise-peer-urls to a name or address that the other members can reach",
-    );
-  for (const host of new Set(urls.map(getUrlHost))) {
-    if (hosts !== undefined && !/[.:]|^localhost$/.test(host) && !hosts.has(host.toLowerCase()))
-      yield error(
-        "peer_nameless",
-        `the host ${host} is not a service, container name or alias in this file`,
-        `use one of ${[...hosts.keys()].join(", ")}`,
-      );
   }
 }
 

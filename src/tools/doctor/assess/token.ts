@@ -102,8 +102,6 @@ export interface ExaminedMember extends AdvertisedMember {
 export interface TokenUse {
   /** The data directories that already have a log. */
   readonly usedDataDirs?: readonly string[];
-  /** True for a cloud-config, whose machines all start without data. */
-  readonly isForNewMachines?: boolean;
   /** True if the examined member runs quorate's proxy when the cluster is full. */
   readonly fallsBackToProxy?: boolean;
 }
@@ -126,7 +124,7 @@ export function assessToken(
   use: TokenUse = {},
 ): ReportSection {
   if (facts.type === "found") return assessFound(facts, self, use);
-  if (facts.type === "dns") return assessDnsToken(facts, self !== undefined || use.isForNewMachines === true);
+  if (facts.type === "dns") return assessDnsToken(facts, self !== undefined);
   return tokenSection(url, explainReadFailure(facts));
 }
 
@@ -200,7 +198,6 @@ function assessFound(
   const missing = size - Math.min(size, values.length);
   const names = members.map(({ name }) => name).toSorted();
   const newcomer = missing > 0 && self !== undefined && !names.includes(self.name) ? self : undefined;
-  const isUnused = use.isForNewMachines === true && values.length === 0;
   const proxies = values.slice(size).flatMap(parseListedMembers);
   const own = assessSelf(members, missing, self, service?.unconfirmed ?? []);
   const becomesProxy = use.fallsBackToProxy === true && own[0]?.code === "token_full";
@@ -220,7 +217,7 @@ function assessFound(
     ...assessReach(newcomer === undefined ? members : [...members, newcomer], size, missing > 0),
     ...(newcomer === undefined ? [] : assessSpelling(newcomer, service?.otherSpelling ?? [])),
     ...(becomesProxy ? [] : own),
-    ...(missing > 0 && !isUnused ? [describeIncomplete(names, missing, self)] : []),
+    ...(missing > 0 ? [describeIncomplete(names, missing, self)] : []),
     ...assessSize(size),
   );
   const registered = [...members, ...proxies].map(
@@ -243,15 +240,8 @@ function* assessSpelling({ name }: ExaminedMember, others: readonly string[]): G
   );
 }
 
-function assessUse(
-  { usedDataDirs = [], isForNewMachines = false }: TokenUse,
-  missing: number,
-): readonly Finding[] {
-  if (missing === 0) {
-    if (!isForNewMachines) return [];
-    const what = "the cluster is full, so a new machine that boots with this token cannot become a member";
-    return [error("token_full", what, `${USE_JOIN}; for a new cluster, ${NEW_TOKEN}`)];
-  }
+function assessUse({ usedDataDirs = [] }: TokenUse, missing: number): readonly Finding[] {
+  if (missing === 0) return [];
   // A member writes its log only after its token is complete, so these logs come from another token.
   return usedDataDirs.map((dataDir) =>
     error(

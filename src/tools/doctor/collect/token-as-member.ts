@@ -32,16 +32,15 @@ export async function queryTokenAsMember(
   if (isQuorate && (discoveryTls.caFile || discoveryTls.certFile))
     return query(findServiceTlsFiles(config, launch));
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders = SYSTEM_FOLDER } = environment;
-  const own = file ? site.localPath(file) : undefined;
+  const own = file ? site.resolvePath(file) : undefined;
   const system = SYSTEM_BUNDLES.find((path) => existsSync(path)) ?? "";
   // Go trusts the system's CAs in addition to `SSL_CERT_FILE`, and ignores a file that does not exist.
   for (const caFile of own !== undefined && existsSync(own) ? [own, system] : [system]) {
     const facts = await query({ ...NO_TLS, caFile });
     if (facts.type !== "unreachable" || facts.obstacle !== "authority") return facts;
   }
-  // An image has its own CAs, and a file of settings does not show the whole environment.
-  const seesAllAuthorities =
-    site.localPath("/") === "/" && (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
+  // A file of settings does not show the whole environment.
+  const seesAllAuthorities = (program !== undefined || origin === "") && folders === SYSTEM_FOLDER;
   if (seesAllAuthorities) return { type: "unreachable", reason: "untrusted CA", obstacle: "memberAuthority" };
   const facts = await query(chooseTls(serviceTls, tls));
   return facts.type === "found" ? { ...facts, isTrustUnknown: true } : facts;

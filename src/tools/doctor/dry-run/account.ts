@@ -1,10 +1,11 @@
 /** Checks that a unit's user may use the member's files. Doctor often runs as root, which may use them all. */
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import { relative } from "node:path";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { findNearestExisting } from "../collect/disk.ts";
-import { isInside, type SystemAccount } from "../files/launch.ts";
+import type { SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { TLS_FILES } from "./files.ts";
 
@@ -74,4 +75,9 @@ export function* tryAccount(
         `run \`chown ${user} ${path}\`, and check the parent directories with \`namei -l ${path}\``,
       );
   }
+}
+
+/** Whether a path is the folder itself or lies below it. Links are not followed. */
+function isInside(path: string, folder: string): boolean {
+  return relative(folder, path).split("/")[0] !== "..";
 }

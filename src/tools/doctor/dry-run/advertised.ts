@@ -8,7 +8,6 @@ import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { NO_TLS } from "#wire/pki/tls.ts";
 import { resolveHost } from "../dns-query.ts";
-import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import { isLoopback, isWildcard, parseListedMembers } from "../hosts.ts";
 
@@ -19,14 +18,10 @@ interface Side {
   readonly listeners: readonly ListenUrl[];
 }
 
-export async function tryAdvertised(
-  config: NodeConfig,
-  site: LaunchSite,
-  timeoutMs: number,
-): Promise<readonly Finding[]> {
+export async function tryAdvertised(config: NodeConfig, timeoutMs: number): Promise<readonly Finding[]> {
   const check = async (side: Side): Promise<readonly Finding[]> => {
     const urls = side.advertised.map(parseUrl).filter(({ scheme }) => scheme.startsWith("http"));
-    return (await Promise.all(urls.map((url) => tryUrl(url, side, site, timeoutMs)))).filter(
+    return (await Promise.all(urls.map((url) => tryUrl(url, side, timeoutMs)))).filter(
       (finding) => finding !== undefined,
     );
   };
@@ -52,7 +47,6 @@ export async function tryAdvertised(
 async function tryUrl(
   url: ListenUrl,
   { flag, listenFlag, listeners }: Side,
-  { network, hosts, published = [] }: LaunchSite,
   timeoutMs: number,
 ): Promise<Finding | undefined> {
   const named = `${flag} ${url.text}`;
@@ -64,15 +58,6 @@ async function tryUrl(
   const onPort = listeners.filter(({ port }) => port === url.port);
   const fitting = onPort.filter(({ scheme }) => scheme === url.scheme);
   if (onPort.length > 0 && fitting.length === 0) return mismatch;
-  if (network !== "local") {
-    if (published.includes(url.port) && listeners.every(({ host }) => isLoopback(host)))
-      return {
-        ...mismatch,
-        what: `port ${url.port} is published, but the member listens only on the container's loopback address`,
-      };
-    const isLoopbackOnly = !isLoopback(url.host) && listeners.every(({ host }) => isLoopback(host));
-    return isLoopbackOnly || (fitting.length === 0 && hosts?.has(url.host) === true) ? mismatch : undefined;
-  }
   if (fitting.some(({ host }) => host === url.host)) return undefined;
   const addresses = await resolveHost(url.host);
   if (addresses.length === 0)

@@ -1,19 +1,17 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 
-import { isIP } from "node:net";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import { type AddressResolver, systemResolver } from "#lib/resolver.ts";
+import { systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
 import { computeClusterId, computeMemberId, formatId } from "#wire/proto/member-id.ts";
-import { type LaunchSite, SAMPLE_ADDRESS } from "../files/launch.ts";
 import { error, type Finding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
-import { getUrlHost, parseListedMembers } from "../hosts.ts";
+import { parseListedMembers } from "../hosts.ts";
 import { requireExpectedError } from "../node-messages.ts";
 
 const AS_PRINTED = "start the member with the settings that `etcdctl member add` printed";
@@ -43,19 +41,14 @@ export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConf
   discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
 
 /** Validates the bootstrap settings. Returns at most one finding, because a start ends at its first error. */
-export function tryFirstStart(
-  config: NodeConfig,
-  site: LaunchSite,
-  isProxy: boolean,
-): Promise<readonly Finding[]> {
+export function tryFirstStart(config: NodeConfig, isProxy: boolean): Promise<readonly Finding[]> {
   return attempt(async () => {
     if (!isProxy) checkJoinsWithoutToken(config);
     if (usesDiscovery(config)) return;
     const cluster = parseStaticCluster(config.initialCluster, config.initialClusterToken);
     checkUnique(cluster);
-    if (isProxy || site.isTemplate === true) return;
-    const urls = [...config.advertisePeerUrls, ...(cluster.members.get(config.name) ?? [])];
-    await checkAdvertised(cluster, config.name, config.advertisePeerUrls, chooseResolver(site, urls));
+    if (isProxy) return;
+    await checkAdvertised(cluster, config.name, config.advertisePeerUrls, systemResolver);
   });
 }
 
@@ -110,18 +103,6 @@ export async function tryJoin(config: NodeConfig, running: RemoteCluster): Promi
       `use the same ${flag} as the other members`,
     ),
   ];
-}
-
-/**
- * Returns a resolver for the member's network. Names in another network cannot be resolved here, so they are assumed to
- * match, and only scheme and port can differ.
- */
-function chooseResolver({ network, hosts }: LaunchSite, urls: readonly string[]): AddressResolver {
-  if (network === "local") return systemResolver;
-  const isKnown = urls
-    .map(getUrlHost)
-    .every((host) => host !== SAMPLE_ADDRESS && (isIP(host) !== 0 || hosts?.has(host) === true));
-  return { addresses: (host) => Promise.resolve([isKnown ? (hosts?.get(host) ?? host) : "HOST"]) };
 }
 
 async function attempt(check: () => Promise<unknown>): Promise<readonly Finding[]> {

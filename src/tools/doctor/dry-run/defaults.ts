@@ -1,5 +1,4 @@
 /** Completes a member's settings as `quorate join` would: with the join URL's token, and this machine's name and address. */
-import { wantsDefaults } from "#agent/member/settings/default-settings.ts";
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { prepareMachine } from "#agent/prepare-machine.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -29,11 +28,6 @@ export async function tryDefaults(
 
 async function applyMachineDefaults(given: InspectedSettings, join: JoinCommand): Promise<InspectedSettings> {
   const { launch } = given;
-  const { site } = launch;
-  if (site.network !== "local")
-    return wantsDefaults(join.etcd)
-      ? { ...given, launch: { ...launch, site: { ...site, isTemplate: true } } }
-      : given;
   const ended = new AbortController();
   try {
     const context = { logger: silentLogger, signal: ended.signal, isDry: true };

@@ -13,7 +13,7 @@ import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { type ClientTls, NO_TLS } from "#wire/pki/tls.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { LaunchSite } from "../files/launch.ts";
-import { error, type Finding, unchecked } from "../finding.ts";
+import { error, type Finding } from "../finding.ts";
 import { createWarningLogger, requireExpectedError, toWarningFinding } from "../node-messages.ts";
 
 export const TLS_FILES = [
@@ -41,14 +41,14 @@ export interface OpenedFiles {
   readonly findings: readonly Finding[];
 }
 
-/** Replaces the member's paths with those on this machine. A path that is not visible here stays unchanged. */
-export function withLocalPaths(config: NodeConfig, { localPath }: LaunchSite): NodeConfig {
+/** Resolves the member's paths against its working directory. */
+export function withResolvedPaths(config: NodeConfig, { resolvePath }: LaunchSite): NodeConfig {
   const translate = <K extends string, T extends Readonly<Record<K, string>>>(
     object: T,
     keys: readonly K[],
   ): T => ({
     ...object,
-    ...Object.fromEntries(keys.map((key) => [key, object[key] && (localPath(object[key]) ?? object[key])])),
+    ...Object.fromEntries(keys.map((key) => [key, object[key] && resolvePath(object[key])])),
   });
   return {
     ...translate(config, ["dataDir", "walDir"]),
@@ -65,21 +65,17 @@ interface DerivedSides {
   readonly key?: TokenKey | undefined;
 }
 
-/**
- * Opens the client and the peer TLS files, and reports those that are unusable.
- * @param given The settings with the member's own paths.
- */
+/** Opens the client and the peer TLS files, and reports those that are unusable. */
 export async function tryFiles(
-  given: NodeConfig,
+  config: NodeConfig,
   site: LaunchSite,
   derived: DerivedSides,
 ): Promise<OpenedFiles> {
-  const config = withLocalPaths(given, site);
-  const findings = [...tryOtherFiles(given, site)];
+  const findings = [...tryOtherFiles(config, site)];
   const certificates: OwnCertificate[] = [];
   const logger = createWarningLogger((message, fields) => findings.push(toWarningFinding(message, fields)));
   const open = async (side: "client" | "peer", urls: NodeConfig["listenPeerUrls"]): Promise<ClientTls> => {
-    const flags: TlsFlags = given[`${side}Tls`];
+    const flags: TlsFlags = config[`${side}Tls`];
     warnAboutIgnoredTls(
       side,
       urls,
@@ -90,19 +86,6 @@ export async function tryFiles(
       return derived.key === undefined ? openTlsFiles(NO_TLS) : deriveClientTls(derived.key, `${side} CA`);
     // Do not open a side with auto TLS, because that would write a certificate.
     if (flags.autoTls && hasNoCertificate(flags)) return openTlsFiles(NO_TLS, true);
-    const hidden = TLS_FILES.map((key) => flags[key]).filter(
-      (path) => path !== "" && site.localPath(path) === undefined,
-    );
-    if (hidden.length > 0) {
-      findings.push(
-        unchecked(
-          "certificate_not_visible",
-          `these files are not visible on this machine: ${hidden.join(", ")}`,
-          "check that the files are mounted, and run `quorate pki inspect FILE` on each certificate",
-        ),
-      );
-      return openTlsFiles(NO_TLS);
-    }
     try {
       const { client } = await openTlsSide(side, config, logger);
       const { certFile: file, trustedCaFile } = config[`${side}Tls`];
@@ -130,12 +113,12 @@ export async function tryFiles(
 
 function* tryOtherFiles(
   { logOutputs, enableLogRotation, v3 }: NodeConfig,
-  { localPath }: LaunchSite,
+  { resolvePath }: LaunchSite,
 ): Generator<Finding> {
   for (const output of logOutputs.filter(
     (name) => enableLogRotation !== true && name !== "systemd/journal",
   )) {
-    const path = output.includes("/") ? localPath(output) : undefined;
+    const path = output.includes("/") ? resolvePath(output) : undefined;
     if (path !== undefined && !existsSync(dirname(path)))
       yield error(
         "log_file",
@@ -144,17 +127,9 @@ function* tryOtherFiles(
       );
   }
   const keyFiles = /(?<=-key=)[^,]+/g;
-  if (v3.authToken.match(keyFiles)?.some((path) => localPath(path) === undefined) === true) {
-    yield unchecked(
-      "certificate_not_visible",
-      "the keys of --auth-token are not visible on this machine",
-      "check that the key files are mounted",
-    );
-    return;
-  }
   try {
     openAuthTokens(
-      v3.authToken.replaceAll(keyFiles, (path) => localPath(path) ?? path),
+      v3.authToken.replaceAll(keyFiles, (path) => resolvePath(path)),
       v3.authTokenTtlSeconds,
       () => {},
     );

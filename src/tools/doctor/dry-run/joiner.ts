@@ -9,14 +9,14 @@ import type { InspectedLaunch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { requireExpectedError } from "../node-messages.ts";
 import { findServiceTlsFiles } from "../read-wrapper.ts";
-import { withLocalPaths } from "./files.ts";
+import { withResolvedPaths } from "./files.ts";
 
 const IF_IT_FAILS = "see `quorate docs cluster/replace if-it-fails`";
 
-/** Translates the member's paths to those on this machine. */
+/** Resolves the relative paths in the settings of the agent and of its member. */
 export function toLocalCommand(join: JoinCommand, launch: InspectedLaunch): JoinCommand {
-  const toLocalPath = (path: string): string => path && (launch.site.localPath(path) ?? path);
-  const config = withLocalPaths(join.config, launch.site);
+  const toLocalPath = (path: string): string => path && launch.site.resolvePath(path);
+  const config = withResolvedPaths(join.config, launch.site);
   const { credentials: given, token } = join.settings;
   const settings: AgentSettings = {
     ...join.settings,

@@ -20,8 +20,7 @@ export interface ListenResult {
 }
 
 export interface MemberState {
-  /** Undefined if the data directory is not visible on this machine. */
-  readonly disk: DiskFacts | undefined;
+  readonly disk: DiskFacts;
   readonly isProxy: boolean;
   /** A quorate node has registered from this data directory, and has no log yet. */
   readonly isRegistered: boolean;
@@ -45,13 +44,13 @@ export async function tryListen(
     return { pid: undefined, findings: [error("listen_failed", problem, advice)] };
   }
   const failures = await bindAll(listeners);
-  const processes = listProcesses(disk?.dataDir);
+  const processes = listProcesses(disk.dataDir);
   // A proxy keeps no data file open, and neither does a node that waits for its token, so these are recognized by their
   // program.
   const isMember = (each: Process): boolean =>
     each.holdsData ||
     (isRegistered && each.isQuorateNode) ||
-    ((disk?.kind === "proxy" || disk?.kind === "both") && isEtcd(each));
+    ((disk.kind === "proxy" || disk.kind === "both") && isEtcd(each));
   // Processes are matched by port alone, so leave out the addresses that are free. Otherwise a member with the same port
   // on another address would count.
   const taken = failures.filter(({ code }) => code === "EADDRINUSE").map(({ listener }) => listener);
@@ -88,12 +87,8 @@ export async function tryListen(
     if ("path" in address && holders.length === 0) return [];
     const show = "port" in address ? `\`sudo ss -ltnp 'sport = :${address.port}'\`` : "`sudo ss -lxp`";
     const hasRun =
-      disk === undefined ||
-      disk.problem !== undefined ||
-      disk.kind === "member" ||
-      disk.kind === "proxy" ||
-      isRegistered;
-    if (holders.length === 0 ? hasRun : disk === undefined && holders.some(isEtcd))
+      disk.problem !== undefined || disk.kind === "member" || disk.kind === "proxy" || isRegistered;
+    if (holders.length === 0 && hasRun)
       return [
         unchecked(
           "port_holder_unknown",

@@ -30,18 +30,14 @@ export function trySecret(readText: () => string, previous: string | undefined):
   }
 }
 
-/**
- * Reads a member's join URL from its settings or its secret file. The settings have the member's own paths, not yet
- * translated to this machine's.
- */
+/** Reads a member's join URL from its settings or its secret file. */
 export function tryMemberSecret(
   { joinUrl, previousJoinUrl, secretFile }: AgentTokenSettings,
   { site }: InspectedLaunch,
 ): TriedSecret {
-  const text = joinUrl ?? site.embedded?.get(secretFile);
-  if (text !== undefined) return trySecret(() => text, previousJoinUrl);
-  const path = site.localPath(secretFile);
-  if (path !== undefined && !isHidden(path)) return trySecret(() => readSecretFile(path), previousJoinUrl);
+  if (joinUrl !== undefined) return trySecret(() => joinUrl, previousJoinUrl);
+  const path = site.resolvePath(secretFile);
+  if (!isHidden(path)) return trySecret(() => readSecretFile(path), previousJoinUrl);
   const fix = "run doctor with sudo where the member runs, or run `quorate doctor JOIN_URL`";
   return {
     url: "",

@@ -6,7 +6,6 @@ import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
 import { resolveHost } from "../dns-query.ts";
-import type { LaunchSite } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
 import type { OwnCertificate } from "./files.ts";
@@ -17,7 +16,6 @@ const FIX =
 export async function tryWildcard(
   certificates: readonly OwnCertificate[],
   { peerTls, advertisePeerUrls }: Pick<NodeConfig, "peerTls" | "advertisePeerUrls">,
-  { network }: Pick<LaunchSite, "network">,
 ): Promise<readonly Finding[]> {
   const own = certificates.find(({ side }) => side === "peer");
   const hosts = advertisePeerUrls.filter((url) => url.startsWith("https:")).map(getUrlHost);
@@ -28,7 +26,7 @@ export async function tryWildcard(
   const wildcard = dns.find((name) => name.startsWith("*."));
   if (wildcard === undefined || hosts.some((host) => dns.includes(host) || ip.includes(host))) return [];
   const what = `${own.file} (--peer-cert-file) names this member only as ${JSON.stringify(wildcard)}`;
-  const addresses = network === "local" ? (await Promise.all(hosts.map(resolveHost))).flat() : [];
+  const addresses = (await Promise.all(hosts.map(resolveHost))).flat();
   if (addresses.length === 0)
     return ip.length > 0
       ? []

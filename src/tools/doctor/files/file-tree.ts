@@ -1,4 +1,4 @@
-/** The files that a configuration refers to: those of this machine, or those that a cloud-config will write. */
+/** The files that a configuration refers to: those of this machine, or a stand-in for the packaged unit. */
 import { globSync, readFileSync, statSync } from "node:fs";
 import { matchesGlob } from "node:path";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
@@ -11,7 +11,7 @@ export interface FileTree {
 }
 
 /** Larger files are rejected, because they are probably a database or a log that was named by mistake. */
-export const FILE_BYTES_MAX = 1024 * 1024;
+const FILE_BYTES_MAX = 1024 * 1024;
 
 export const localFiles: FileTree = {
   read(path) {

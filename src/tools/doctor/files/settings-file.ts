@@ -1,18 +1,16 @@
 /** Recognises the files that hold only settings: a join URL, `ETCD_` variables, or etcd's own YAML. */
 
 import { FILE_KEYS } from "#etcd/config/node-file.ts";
-import { MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
-import { createFileTree } from "./file-tree.ts";
 import { type InspectedLaunch, LOCAL_SITE } from "./launch.ts";
-import { addPackagedUnit, PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
+import { createPackagedFiles, PACKAGED_UNIT_NAME } from "./packaged-unit.ts";
 import { readUnitLaunch } from "./unit.ts";
 import { loadUnit, UNIT_FOLDERS } from "./unit-file.ts";
 import { getMappingEntries, readDocuments } from "./yaml-values.ts";
 
 /** Matches a text whose first line, after comments and headings, assigns a variable. */
-export const isEnvironmentFile = (text: string): boolean =>
+const isEnvironmentFile = (text: string): boolean =>
   /^\s*(?:export\s+)?\w+\s*=/.test(text.replaceAll(/^[ \t]*[#;[].*/gm, ""));
 
 /** Reads a file of settings, or returns undefined for any other file. @throws RefusedError for invalid YAML. */
@@ -27,7 +25,7 @@ export function readSettingsLaunch(path: string, text: string): InspectedLaunch 
   };
   if (isEnvironmentFile(text)) {
     if (/^\s*(?:export\s+)?QUORATE_JOIN_URL=/m.test(text)) {
-      const files = createFileTree(addPackagedUnit(new Map([[MEMBER_ENV_FILE, text]])));
+      const files = createPackagedFiles(text);
       return { ...readUnitLaunch(loadUnit(PACKAGED_UNIT_NAME, UNIT_FOLDERS, files), files), origin: path };
     }
     if (!/^\s*(?:export\s+)?ETCD_/m.test(text)) return undefined;
@@ -49,7 +47,5 @@ export function readSettingsLaunch(path: string, text: string): InspectedLaunch 
   );
   // Require at least half of the keys to be etcd's, because many other files have a key such as `name`.
   const isEtcdConfig = keys.length > 0 && keys.filter((key) => known.has(key)).length * 2 >= keys.length;
-  return isEtcdConfig
-    ? { ...launch, argv: ["--config-file", path], site: { ...LOCAL_SITE, embedded: new Map([[path, text]]) } }
-    : undefined;
+  return isEtcdConfig ? { ...launch, argv: ["--config-file", path] } : undefined;
 }

@@ -11,7 +11,7 @@ export const UNIT_FOLDERS: readonly string[] = ["/etc", "/run", "/usr/local/lib"
 );
 
 /** The usual names of units that start a member. */
-export const MEMBER_UNIT = /^(?:etcd\d*(?:-member)?|quorate(?:-member|-node|-proxy)?)\.service$/;
+export const MEMBER_UNIT = /^(?:etcd\d*(?:-member)?|quorate(?:-member|-node)?)\.service$/;
 
 export interface Unit {
   readonly name: string;

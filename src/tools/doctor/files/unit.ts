@@ -52,7 +52,7 @@ export function readUnitLaunch(unit: Unit, files: FileTree): InspectedLaunch {
     ...invocation,
     environment: dropHelperVariables(invocation.environment, line ?? ""),
     origin: unit.paths.join(", "),
-    site: { network: "local", localPath: (path) => resolve(directory.replace(/^-/, ""), path), account },
+    site: { resolvePath: (path) => resolve(directory.replace(/^-/, ""), path), account },
     findings,
   };
 }
@@ -141,8 +141,7 @@ function* assessReferences(
 /** Collects the unit's variables. Environment files override `Environment=`, regardless of the order of the lines. */
 function readEnvironment(unit: Unit, files: FileTree, findings: Finding[]): Environment {
   const variables = new Map<string, string>();
-  // The unit for a cloud-config's drop-in comes with the image, and usually has no settings.
-  if (!unit.isComplete && files === localFiles)
+  if (!unit.isComplete)
     variables.set(
       ANY_VARIABLE,
       unknownValue(`the unit ${unit.name}, which this drop-in extends, is not installed`),
@@ -168,7 +167,7 @@ function readEnvironment(unit: Unit, files: FileTree, findings: Finding[]): Envi
     const paths = /[*?[]/.test(pattern) ? files.glob(pattern) : [pattern];
     for (const path of paths) {
       const text = files.read(path);
-      if (text === undefined && (files !== localFiles || hasPreparation(unit)))
+      if (text === undefined && hasPreparation(unit))
         variables.set(
           ANY_VARIABLE,
           unknownValue(`${unit.name} reads ${path}, which may exist when it starts`),

@@ -1,5 +1,5 @@
 /**
- * Values that doctor cannot know, such as a Kubernetes Secret or the output of a command. A file's reader substitutes a
+ * Values that doctor cannot know, such as a shell's variable or the output of a command. A file's reader substitutes a
  * marker for the value. The marker carries its reason through every later substitution, until `dropUnknownValues` finds
  * it in a setting.
  */

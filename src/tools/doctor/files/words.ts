@@ -31,15 +31,14 @@ export function splitSystemdWords(text: string): readonly string[] {
 }
 
 /**
- * Splits a line as a shell does. `$NAME` and `${NAME}` are expanded only if `variables` is given.
+ * Splits a line as a shell does, and expands `$NAME` and `${NAME}`.
  * @throws RefusedError for a quote that is not closed.
  */
-export function splitShellWords(text: string, variables?: Environment): readonly string[] {
+function splitShellWords(text: string, variables: Environment): readonly string[] {
   return split(text, SHELL_PART, (part, quote) => {
     if (quote === "'") return part;
     return part.replaceAll(/\\(.)|\$(\w+|\{\w+\})/gs, (all, escaped?: string, name: string = "") => {
       if (escaped !== undefined) return quote === "" || '"\\$`'.includes(escaped) ? escaped : all;
-      if (variables === undefined) return all;
       const value = variables[name.replaceAll(/[{}]/g, "")] ?? unknownValue(`the shell expands $${name}`);
       return quote === "" ? value.replaceAll(/\s+/g, BREAK) : value;
     });

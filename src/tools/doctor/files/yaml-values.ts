@@ -23,7 +23,7 @@ export function getMappingEntries(value: unknown): readonly (readonly [string, u
 }
 
 /** Returns the value at a path of keys, or undefined if it is absent or null. */
-export function getValueAt(value: unknown, ...path: readonly string[]): unknown {
+function getValueAt(value: unknown, ...path: readonly string[]): unknown {
   return path.reduce((inner, key) => new Map(getMappingEntries(inner)).get(key), value) ?? undefined;
 }
 

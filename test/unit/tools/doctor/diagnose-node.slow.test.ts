@@ -88,18 +88,6 @@ const VARIABLES = FLAGS.map(
     `${flag.replace(/--([^=]+)/, (_all, name: string) => `ETCD_${name.toUpperCase().replaceAll("-", "_")}`)}\n`,
 ).join("");
 const UNIT = `[Service]\nExecStart=etcd ${FLAGS.join(" \\\n  ")}\n`;
-const pod = (...flags: readonly string[]): string => `apiVersion: v1
-kind: Pod
-metadata: { name: etcd }
-spec:
-  hostNetwork: true
-  containers:
-    - name: etcd
-      image: etcd:3.5.16-0
-      command: ${JSON.stringify(buildMemberCommand({ ...MEMBER, dataDir: "/var/lib/etcd" }, ...flags))}
-      volumeMounts: [{ name: data, mountPath: /var/lib/etcd }]
-  volumes: [{ name: data, hostPath: { path: "@DIR@/data" } }]
-`;
 const DROP_IN = "etcd.service.d/override.conf";
 
 /** Doctor is given the first file of each row. */
@@ -182,17 +170,6 @@ test.each<[title: string, files: Record<string, string>, codes: string[]]>([
     { "etcd.service": `${UNIT}Environment=ETCD_CONFIG_FILE=@DIR@/c\n`, c: YAML },
     ["settings_overridden"],
   ],
-  ["a correct kubeadm manifest", { "etcd.yaml": pod() }, []],
-  [
-    "a kubeadm manifest with another name",
-    { "etcd.yaml": pod(`--initial-cluster=b=${peerUrl}`) },
-    ["name_not_in_cluster"],
-  ],
-  [
-    "a kubeadm manifest with an unmounted authority",
-    { "etcd.yaml": pod("--trusted-ca-file=/pki/ca") },
-    ["certificate_not_visible"],
-  ],
 ])("doctor checks %s", async (_title, files, codes) => {
   expect(listCodes(await examine([join(createFolderWith(files), Object.keys(files)[0] ?? "")]))).toEqual(
     codes,
@@ -206,9 +183,6 @@ test.each([
   "PATH=/bin\n",
   "name: app\nversion: 1\nlicense: MIT\n",
   "#!/bin/sh\nETCD_NAME=a\netcd\n",
-  "kind: ClusterConfiguration\n",
-  "services: { web: { image: nginx } }\n",
-  "#cloud-config\npackages: [etcd]\n",
   "[Service]\nExecStart=docker run etcd\n",
 ])("doctor reports the file %j as not understood", async (text) => {
   expect(await examine([join(createFolderWith({ file: text }), "file")])).toMatchObject([
@@ -220,43 +194,37 @@ test("doctor does not take a directory of other files for a data directory", asy
   expect(listCodes(await examine([createFolderWith({ "etcd.yml": YAML })]))).toEqual(["not_a_data_dir"]);
 });
 
-test.each(["container/compose.yaml", "kubernetes/cluster.yaml"])(
-  "deploy/%s has no fault, but cannot be fully checked",
-  async (file) => {
-    const findings = await examine([join(import.meta.dirname, "../../../../deploy", file)]);
-    expect(findings.filter(({ severity }) => severity !== "unchecked")).toEqual([]);
-    expect(listCodes(findings)).toContain("network_not_visible");
-  },
-);
+test.each([
+  ["container/compose.yaml", "a Compose file", "CLIENT_URL"],
+  ["kubernetes/cluster.yaml", "a Kubernetes manifest", "CLIENT_URL"],
+  ["cloud-init/user-data.yaml", "a cloud-init file", "quorate-member.service"],
+])("doctor rejects deploy/%s as %s, and says to pass %s", async (file, format, target) => {
+  const path = join(import.meta.dirname, "../../../../deploy", file);
+  expect(await examine([path])).toMatchObject([
+    {
+      code: "file_not_understood",
+      severity: "error",
+      what: `doctor cannot check ${path}: it is ${format}, which doctor does not read`,
+      fix: expect.stringContaining(`quorate doctor ${target}`),
+    },
+  ]);
+});
 
 test.each<[flags: string, codes: string[]]>([
   ["", []],
   ["--initial-cluster-token=other", ["clusters_differ"]],
-  ["--listen-peer-urls=http://localhost:2380", ["advertised_not_served"]],
-  ["--name=a", ["own_url_differs", "duplicate_name"]],
-  [
-    "--initial-cluster=a=http://a:2380,b=http://bb:2380,c=http://c:2380",
-    ["peer_nameless", "clusters_differ"],
-  ],
-])("doctor checks a compose file whose third member has the flags %j", async (flags, codes) => {
-  const service = (name: string): string => `
-  ${name}:
-    image: etcd
-    command: etcd --name=${name} --listen-peer-urls=http://0.0.0.0:2380 --initial-advertise-peer-urls=http://${name}:2380
-      --initial-cluster=a=http://a:2380,b=http://b:2380,c=http://c:2380`;
+  ["--name=a", ["duplicate_name"]],
+  [`--initial-cluster=a=${peerUrl},b=${otherUrl},c=${clientUrl}`, ["clusters_differ"]],
+])("doctor compares two units, of which the second has the flags %j", async (flags, codes) => {
+  const list = `--initial-cluster=a=${peerUrl},b=${otherUrl}`;
+  const first = buildMemberCommand(MEMBER, list);
+  const second = buildMemberCommand({ ...MEMBER, name: "b", peerUrl: otherUrl }, list, flags);
   const folder = createFolderWith({
-    "compose.yaml": `services:${["a", "b", "c"].map(service).join("")} ${flags}\n`,
+    "a.service": `[Service]\nExecStart=${first.join(" ")}\n`,
+    "b.service": `[Service]\nExecStart=${second.join(" ")}\n`,
   });
-  const findings = await examine([join(folder, "compose.yaml")]);
-  expect(listCodes(findings.filter(({ severity }) => severity === "error"))).toEqual(codes);
-});
-
-test.each([
-  ["coreos/etcd", true],
-  ["bitnami/etcd", false],
-])("doctor reports the published port of %s as not served by default: %s", async (image, isWrong) => {
-  const folder = createFolderWith({ file: `services: { etcd: { image: ${image}, ports: ["2379:2379"] } }` });
-  expect(listCodes(await examine([join(folder, "file")])).includes("advertised_not_served")).toBe(isWrong);
+  const found = listCodes(await examine([join(folder, "a.service"), join(folder, "b.service")]));
+  expect(found.filter((code) => code === "clusters_differ" || code === "duplicate_name")).toEqual(codes);
 });
 
 test.each([

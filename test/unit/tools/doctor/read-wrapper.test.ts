@@ -40,41 +40,25 @@ test.each([
 });
 
 function writeFiles(): string {
-  const container = {
-    name: "member",
-    image: "quorate",
-    args: ["join"],
-    env: [{ name: "QUORATE_JOIN_URL", value: URL }],
-  };
   return createFolderWith({
     "member.env": `QUORATE_JOIN_URL=${URL}\n`,
     "quorate-member.service": readShipped("systemd/quorate-member.service").replaceAll(
       "/etc/quorate/",
       "@DIR@/",
     ),
-    "user-data": readShipped("cloud-init/user-data.yaml").replaceAll(/quorate:\/\/\S+/g, URL),
-    "pod.json": JSON.stringify({ kind: "Pod", metadata: { name: "a" }, spec: { containers: [container] } }),
   });
 }
 
-test("the packaged unit, its settings alone and the cloud-init file describe the same member", () => {
+test("the packaged unit and its settings alone describe the same member", () => {
   const folder = writeFiles();
-  const files = ["quorate-member.service", "member.env", "user-data"].map((name) => join(folder, name));
+  const files = ["quorate-member.service", "member.env"].map((name) => join(folder, name));
   const member = {
     config: { discovery: TOKEN_URL, dataDir: "/var/lib/quorate-member" },
     join: { settings: { policy: { isSpare: true } } },
     derivedTls: { peer: true, client: true },
     findings: [],
   };
-  expect(readSubject(files, undefined, {}).nodes).toMatchObject([member, member, member]);
-});
-
-test.each(["user-data", "pod.json"])("doctor finds no fault with a bare quorate join in %s", async (name) => {
-  expect(listCodes(await examine([join(writeFiles(), name)]))).toEqual([
-    "data_dir_not_visible",
-    "network_not_visible",
-    "token_not_visible",
-  ]);
+  expect(readSubject(files, undefined, {}).nodes).toMatchObject([member, member]);
 });
 
 test.each([URL.replace("11", "12"), URL.replace("quorate://", ""), URL.replace("@", ",")])(

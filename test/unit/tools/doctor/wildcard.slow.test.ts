@@ -7,18 +7,18 @@ import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { tryWildcard } from "#tools/doctor/dry-run/wildcard.ts";
 
 test.skipIf(!HAS_OPENSSL).for([
-  ["DNS:*.a.test", "local", "--peer-client-cert-auth", ["error"]],
-  ["DNS:*.a.test", "remote", "--peer-client-cert-auth", ["unchecked"]],
-  ["DNS:*.a.test,IP:127.0.0.1", "local", "--peer-client-cert-auth", []],
-  ["DNS:*.a.test,DNS:localhost", "local", "--peer-client-cert-auth", []],
-  ["DNS:*.a.test", "local", "--peer-client-cert-auth=false", []],
+  ["DNS:*.a.test", "127.0.0.1", "--peer-client-cert-auth", ["error"]],
+  ["DNS:*.a.test", "member.invalid", "--peer-client-cert-auth", ["unchecked"]],
+  ["DNS:*.a.test,IP:127.0.0.1", "127.0.0.1", "--peer-client-cert-auth", []],
+  ["DNS:*.a.test,DNS:localhost", "127.0.0.1", "--peer-client-cert-auth", []],
+  ["DNS:*.a.test", "127.0.0.1", "--peer-client-cert-auth=false", []],
 ] as const)(
-  "a peer certificate for %s on a %s machine without a PTR record, with %s, gives %j",
-  async ([names, network, flag, severities]) => {
+  "a peer certificate for %s at %s without a PTR record, with %s, gives %j",
+  async ([names, host, flag, severities]) => {
     const { certFile: file } = makeAuthority().issue("member", 1, names);
     const certificate = new X509Certificate(readFileSync(file));
     const read = readNodeConfig(
-      ["--initial-advertise-peer-urls=https://127.0.0.1:2380", flag],
+      [`--initial-advertise-peer-urls=https://${host}:2380`, flag],
       {},
       silentLogger,
     );
@@ -26,7 +26,6 @@ test.skipIf(!HAS_OPENSSL).for([
     const findings = await tryWildcard(
       [{ side: "peer", file, certificate, authorities: undefined }],
       read.config,
-      { network },
     );
     expect(findings.map(({ severity }) => severity)).toEqual(severities);
   },

@@ -28,17 +28,13 @@ test("doctor rejects a discovery URL for etcd 3.7 and suggests the flags that re
   expect(await listReleaseFindings(["quorate", "node"], TRAP)).toEqual([]);
 });
 
-test("doctor finds the discovery URL in a configuration file, and the release in an image tag", async () => {
+test("doctor finds the discovery URL in a configuration file", async () => {
   const folder = createFolderWith({
     "etcd.yaml": `discovery: ${TRAP.ETCD_DISCOVERY}\n`,
-    "compose.yaml": JSON.stringify({
-      services: { a: { image: "example.com/etcd-development/etcd:v3.7.1", environment: TRAP } },
-    }),
   });
   expect(
     listCodes(await listReleaseFindings([createFakeBinary("3.7.1"), `--config-file=${folder}/etcd.yaml`])),
   ).toContain("discovery_removed");
-  expect(listCodes(await examine([join(folder, "compose.yaml")]))).toContain("discovery_removed");
 });
 
 test.each([

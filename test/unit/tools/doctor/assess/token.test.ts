@@ -48,13 +48,6 @@ test.each<[why: string, size: string, values: readonly string[], codes: readonly
   expect(codes(size, ...values)).toEqual(expected);
 });
 
-test("doctor reports a full token in a cloud-config for new machines", () => {
-  const forNew = (...values: readonly string[]): unknown =>
-    assessToken("", { type: "found", size: "1", values }, undefined, { isForNewMachines: true }).findings;
-  expect(forNew()).toEqual([]);
-  expect(forNew("a=http://h:1")).toMatchObject([{ code: "token_full" }]);
-});
-
 test("a member that would register etcd's default URL is warned before it does", () => {
   const self = { name: "a", urls: ["http://localhost:2380"], mayReturn: false };
   expect(assessToken("", { type: "found", size: "3", values: [] }, self).findings[0]?.code).toBe(

@@ -1,62 +1,58 @@
-/** Recognises a file's format, and returns the members that it starts. */
+/** Recognises a file's format, and returns the member that it starts. */
 
 import { basename, resolve } from "node:path";
-import type { Environment } from "#lib/flags/parse.ts";
-import { readCloudConfig } from "./cloud-config.ts";
-import { readCompose } from "./compose.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { localFiles } from "./file-tree.ts";
 import { type InspectedLaunch, notUnderstoodError } from "./launch.ts";
-import { readManifests } from "./manifest.ts";
-import { isEnvironmentFile, readSettingsLaunch } from "./settings-file.ts";
+import { readSettingsLaunch } from "./settings-file.ts";
 import { getDirectiveValues, readServiceUnit, readUnitLaunch, type ServiceUnit } from "./unit.ts";
 import { loadUnit, loadUnitAt, MEMBER_UNIT, UNIT_FOLDERS, type Unit } from "./unit-file.ts";
-import { getMappingEntries, getValueAt, readDocuments } from "./yaml-values.ts";
 
 const UNIT_PATH = /\.service(?:\.d\/[^/]+\.conf)?$/;
 const SERVICE_UNIT = /^quorate-discovery\.service$/;
 
+const CHECK_CONTAINER =
+  "check the running members with `quorate doctor CLIENT_URL`, or their token with `quorate doctor DISCOVERY_URL`; if a member exits, its container's log says why";
+
+/** These files start a member somewhere else, where doctor can see neither its data nor its network. */
+const UNSUPPORTED_FORMATS = [
+  {
+    name: "a cloud-init file",
+    pattern: /^(?:#cloud-config|coreos:|write_files:|runcmd:)/m,
+    advice:
+      "on a machine that has booted from it, check the member's unit, as in `sudo quorate doctor quorate-member.service`",
+  },
+  { name: "a Kubernetes manifest", pattern: /^kind:|"apiVersion":/m, advice: CHECK_CONTAINER },
+  { name: "a Compose file", pattern: /^services:/m, advice: CHECK_CONTAINER },
+];
+
 /**
- * Returns the members that a file or a unit starts, of which there is at least one.
+ * Returns the member that a file or a unit starts.
  * @param path A file, or the name of an installed unit.
  * @throws RefusedError for a file that is not understood; EnvironmentError for a file that cannot be read.
  */
-export function readLaunches(
-  path: string,
-  shell: Environment,
-  unitFolders: readonly string[] = UNIT_FOLDERS,
-): readonly InspectedLaunch[] {
+export function readLaunch(path: string, unitFolders: readonly string[] = UNIT_FOLDERS): InspectedLaunch {
   const text = localFiles.read(path);
   if (text === undefined) {
     const unit = path.includes("/") ? loadUnitAt(path, "") : loadUnit(path, unitFolders, localFiles);
     if (!unit.isComplete) throw notUnderstoodError("there is no such file or installed unit");
-    return [readUnitLaunch(unit, localFiles)];
+    return readUnitLaunch(unit, localFiles);
   }
   if (text.includes("\0")) throw notUnderstoodError("it is a binary file");
   if (text.startsWith("#!")) throw notUnderstoodError("it is a script, and doctor does not run scripts");
-  if (/^(?:#cloud-config|coreos:|write_files:|runcmd:)/m.test(text))
-    return requireLaunches(readCloudConfig(path, text), "cloud-config");
+  checkFormatIsSupported(text);
   if (/^(?:\[Service\]|\[Unit\]|ExecStart=|Environment=)/m.test(text) || UNIT_PATH.test(path))
-    return [readUnitLaunch(loadUnitAt(path, text), localFiles)];
+    return readUnitLaunch(loadUnitAt(path, text), localFiles);
   const reader = findUnitByEnvironmentFile(resolve(path), unitFolders, MEMBER_UNIT);
-  if (reader !== undefined) return [readUnitLaunch(reader, localFiles)];
-  const documents = isEnvironmentFile(text) ? [] : readDocuments(text);
-  const [first] = documents;
-  if (getValueAt(first, "kind") === "Kustomization")
-    throw notUnderstoodError(
-      "it is a kustomization; save the output of `kubectl kustomize`, and check that file",
-    );
-  if (getValueAt(first, "kind") !== undefined)
-    return requireLaunches(readManifests(path, documents), "Kubernetes manifest");
-  if (getMappingEntries(getValueAt(first, "services")).length > 0)
-    return requireLaunches(readCompose(path, first, shell), "compose file");
+  if (reader !== undefined) return readUnitLaunch(reader, localFiles);
   const launch = readSettingsLaunch(path, text);
   if (launch === undefined) throw notUnderstoodError("it contains no member settings in a supported format");
-  return [launch];
+  return launch;
 }
 
 /**
  * Returns the discovery service that a unit, a drop-in or an environment file belongs to, if any.
- * @throws The same errors as `readLaunches`.
+ * @throws The same errors as `readLaunch`.
  */
 export function findServiceUnit(
   path: string,
@@ -70,10 +66,12 @@ export function findServiceUnit(
   return reader && readServiceUnit(reader);
 }
 
-function requireLaunches(launches: readonly InspectedLaunch[], format: string): readonly InspectedLaunch[] {
-  if (launches.length === 0)
-    throw notUnderstoodError(`this ${format} does not appear to start etcd or \`quorate node\``);
-  return launches;
+function checkFormatIsSupported(text: string): void {
+  const format = UNSUPPORTED_FORMATS.find(({ pattern }) => pattern.test(text));
+  if (format === undefined) return;
+  throw new RefusedError("file_not_understood", `it is ${format.name}, which doctor does not read`, {
+    advice: format.advice,
+  });
 }
 
 /**
