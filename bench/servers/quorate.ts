@@ -34,7 +34,7 @@ export async function startQuorate(
     "--listen-dns": `127.0.0.1:${dnsPort}`,
     "--dns-zone": ZONE,
     ...(store === undefined
-      ? { "--data": createServerFolder(run, name) }
+      ? { "--data-dir": createServerFolder(run, name) }
       : { "--store": "etcd", "--store-endpoints": store.url, "--store-prefix": `/${name}/` }),
     "--wait-timeout": "10m",
     "--rate-limit": "0",

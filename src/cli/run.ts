@@ -5,10 +5,8 @@
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { formatManual, type Manual, type ManualEntry } from "./support/manual.ts";
-import { checkSpelling } from "./support/old-spellings.ts";
 
 /** Commands are loaded on demand, so `quorate new` does not wait for the service's modules. */
 export type CommandLoaders = Readonly<Record<string, ManualEntry<Command>>>;
@@ -194,8 +192,6 @@ export async function runCli(
       process.stdout.write(found?.map((line) => `${line}\n`).join("") ?? "");
       return found === undefined ? 1 : 0;
     }
-    checkCommandNotRemoved(`quorate ${name}`);
-    checkSpelling([name, ...rest], process.env);
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined)
       throw (await import("./support/unknown-command.ts")).createUnknownCommandError(

@@ -122,10 +122,6 @@ export async function startServing(
       "memory-budget": formatBinarySize(options.memory.budgetBytes),
       try: buildFirstCommand(options, http.addresses[0] ?? "").command,
     });
-    for (const name of options.ignoredFlags) {
-      const instead = name === "dns-threads" ? "" : ", and bound the registry with --storage-limit";
-      logger.warn(`--${name} has no effect any more; remove it${instead}`);
-    }
     warnAboutNameServers(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());

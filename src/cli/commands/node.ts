@@ -26,7 +26,6 @@ import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
-import { checkCommandNotRemoved } from "#tools/removed-commands.ts";
 import { type Command, printHelp } from "../support/command.ts";
 import { formatManual } from "../support/manual.ts";
 import { endBySignal, logSignal, waitForStopSignal } from "../support/stop-signal.ts";
@@ -65,7 +64,6 @@ export const node: Command = {
   variableFlags: { OWN_FLAGS },
   async run(argv, warnings) {
     ignoreOutputErrors();
-    checkCommandNotRemoved(`quorate node ${argv[0]}`);
     const early = createEarlyLogger();
     const config = readConfig(argv, early);
     for (const warning of warnings) early.warn(warning);

@@ -10,13 +10,9 @@ import { readAccessKey } from "./service-flags.ts";
 
 /** The flags for the commands that may run in a member's environment. `resolveJoinUrl` reads them. */
 export const JOIN_URL_FLAGS = {
-  "join-url": {
-    ...joinUrlFlag(
-      `join URL of the cluster; defaults to QUORATE_JOIN_URL, ETCD_DISCOVERY or ${MEMBER_ENV_FILE}`,
-    ),
-    // The member.env of an older machine may have its join URL in this variable.
-    fallbackVariable: "QUORATE_DISCOVERY",
-  },
+  "join-url": joinUrlFlag(
+    `join URL of the cluster; defaults to QUORATE_JOIN_URL, ETCD_DISCOVERY or ${MEMBER_ENV_FILE}`,
+  ),
   ...SECRET_FLAGS,
 };
 

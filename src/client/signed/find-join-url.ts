@@ -6,9 +6,6 @@ import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE, PREVIOUS_JOIN_URL_VARIABLE } from "
 import { requireJoinUrl } from "./join-url.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 
-/** The member.env of an older machine may have its join URL in this variable. */
-const OLD_VARIABLE = "QUORATE_DISCOVERY";
-
 /** An empty value means that the flag is not set. */
 export interface JoinUrlFlags {
   readonly joinUrl?: string | undefined;
@@ -46,9 +43,7 @@ export function findPreviousJoinUrl(
 }
 
 function findGiven({ joinUrl, secretFile }: JoinUrlFlags, environment: Environment): string | undefined {
-  // The flag's parser also reads this variable, which must not send a command with `--secret-file` to another cluster.
-  const isInherited = joinUrl === environment[OLD_VARIABLE];
-  if (joinUrl && !(isInherited && secretFile)) return joinUrl;
+  if (joinUrl) return joinUrl;
   if (!secretFile) return environment[JOIN_URL_VARIABLE] || environment["ETCD_DISCOVERY"] || undefined;
   const text = readSecretFile(secretFile);
   // Validate the text here. The wrong file may hold some other secret, which a caller would quote in its error about an
@@ -58,7 +53,7 @@ function findGiven({ joinUrl, secretFile }: JoinUrlFlags, environment: Environme
 }
 
 function findInUnit(unit: Environment): string | undefined {
-  return unit[OLD_VARIABLE] || findGiven({ secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
+  return findGiven({ secretFile: unit["QUORATE_SECRET_FILE"] }, unit);
 }
 
 function readUnit(environment: Environment, unitFile: string): Environment {

@@ -43,16 +43,6 @@ export interface HttpAddress extends HostPort {
   readonly scheme: "http" | "https";
 }
 
-/**
- * These flags have no effect. They are still accepted so that existing configurations start, but `--help` does not list
- * them.
- */
-const IGNORED_FLAGS = {
-  "registration-limit": text("ignored"),
-  "store-write-limit": text("ignored"),
-  "dns-threads": text("ignored"),
-};
-
 /** Only tests have a reason to set these flags, so `--help` does not list them. */
 const HIDDEN_FLAGS = {
   "gc-interval": duration("how often to delete expired tokens", "5m", 100, 24 * HOUR_MS),
@@ -248,8 +238,8 @@ export const SERVE_FLAGS = {
   },
 };
 
-/** The flags that `--help` lists, plus the hidden and the ignored flags. */
-export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Hidden: HIDDEN_FLAGS, Ignored: IGNORED_FLAGS };
+/** The flags that `--help` lists, plus the hidden flags. */
+export const ACCEPTED_FLAGS = { ...SERVE_FLAGS, Hidden: HIDDEN_FLAGS };
 
 /** The validated flags. The help texts above describe each field. */
 export type ServeOptions = Readonly<NonNullable<ReturnType<typeof readServeOptions>>>;
@@ -332,8 +322,6 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsAllowTransfer: values.dnsAllowTransfer,
     /** Whether other name servers may copy the zones. */
     hasDnsSecondaries: values.dnsSecondary.length > 0 || values.dnsAllowTransfer.length > 0,
-    /** The names of the obsolete flags that are set. */
-    ignoredFlags: Object.keys(IGNORED_FLAGS).filter((name) => given.has(name)),
     logLevel: values.logLevel,
     logFormat: values.logFormat,
   };

@@ -9,7 +9,6 @@ import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { checkCommandNotRemoved, RemovedCommandError } from "../removed-commands.ts";
 import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
 import { CTL_ROOT } from "./commands.ts";
@@ -29,11 +28,12 @@ const FILE_COMMANDS: readonly string[] = ["backup", "snapshot", "wal"];
 const V2_COMMAND = /^(?:set|setdir|mk|mkdir|update|updatedir|ls|rm|rmdir|exec-watch)$/;
 const V2_HINT =
   "that is a command for v2 keys: use put, get and del for v3 keys, or etcd's own `ETCDCTL_API=2 etcdctl` with members that have --enable-v2";
+const V2_API_HINT =
+  "unset ETCDCTL_API, or use etcd's own etcdctl, whose v2 commands work with nodes that have --enable-v2";
 
 /**
  * Runs a command line, and returns the exit code.
  * @param help Prints the help of an entry, such as `quorate ctl lease`, and returns the exit code.
- * @throws RemovedCommandError
  */
 export async function runCtl(
   argv: readonly string[],
@@ -45,15 +45,13 @@ export async function runCtl(
   const { words, entry, rest, unknown } = findCommand(CTL_ROOT, GLOBAL_FLAGS, line);
   const api = environment["ETCDCTL_API"] || "3";
   if (api !== "3" && !FILE_COMMANDS.includes(words[0] ?? "")) {
-    checkCommandNotRemoved(`ETCDCTL_API=${api} ${NAME}`);
     process.stderr.write(`unsupported API version: ${api}\n`);
-    return fail(ExitCode.error, "", `ETCDCTL_API must be 3, not ${goQuote(api)}`);
+    return fail(ExitCode.error, "", api === "2" ? V2_API_HINT : `ETCDCTL_API must be 3, not ${goQuote(api)}`);
   }
   exitOnOutputError();
   const name = [NAME, ...words].join(" ");
   if ("commands" in entry) {
     if (unknown === undefined) return help(name, entry);
-    checkCommandNotRemoved(`${name} ${unknown}`);
     const near = suggestName("", unknown, Object.keys(entry.commands));
     const isV2 = entry === CTL_ROOT && V2_COMMAND.test(unknown);
     const hint = isV2 ? V2_HINT : `${near ?? ""} Run '${name} --help' for usage.`.trim();
@@ -75,7 +73,6 @@ export async function runCtl(
     await command.run(session, read.args, resolveFlagValues(command.flags, given), read.afterDashes);
     return 0;
   } catch (error) {
-    if (error instanceof RemovedCommandError) throw error;
     const { exitCode, message, hint, cause } =
       error instanceof CtlError
         ? error

@@ -23,7 +23,7 @@ async function wrap(
   shell = 'exec "$@"',
 ): Promise<EtcdBinaries> {
   const url = await (await sharedService(lab)).newSignedToken(1);
-  const script = `export QUORATE_DISCOVERY='${url}'; ${shell}`;
+  const script = `export QUORATE_JOIN_URL='${url}'; ${shell}`;
   return { ...etcd, etcd: "sh", command: ["-c", script, "sh", QUORATE, "join", "--", ...program] };
 }
 
@@ -118,7 +118,7 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   const member = await startMember(lab, node, { name: "a", flags: [], env });
   const { program } = member;
   const child = await findChild(lab, member);
-  expect(readFileSync(`/proc/${child}/environ`, "utf8")).not.toMatch(/QUORATE_DISCOVERY|WATCHDOG/);
+  expect(readFileSync(`/proc/${child}/environ`, "utf8")).not.toMatch(/QUORATE_JOIN_URL|WATCHDOG/);
   await program.waitForOutput(/successfully notified/);
   await eventually(
     "the agent pings",

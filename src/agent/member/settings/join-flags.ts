@@ -33,7 +33,6 @@ export const JOIN_FLAGS = {
       "join URL of the cluster; defaults to QUORATE_JOIN_URL, which other users cannot see",
     ),
     ...SECRET_FLAGS,
-    // The variable may also hold a join URL, as it does in the member.env of some older machines.
     discovery: text(
       "discovery URL of an open token, instead of a join URL; defaults to etcd's own --discovery or --discovery-token",
       "",

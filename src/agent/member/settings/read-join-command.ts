@@ -8,6 +8,7 @@ import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { MemberCredentials } from "../cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "./agent-settings.ts";
@@ -46,6 +47,10 @@ export function readJoinCommand(
 ): JoinCommand {
   const { address, discovery } = flags.values;
   checkUrlKinds("quorate join", flags.typed.has("discovery") ? discovery : "", flags.values.joinUrl);
+  if (hasJoinSecret(discovery))
+    throw new UsageError("QUORATE_DISCOVERY is for a discovery URL, but it holds a join URL", {
+      advice: "rename the variable to QUORATE_JOIN_URL",
+    });
   const etcd = wrapped.supply({ name: flags.values.name, "data-dir": flags.values.dataDir });
   // A machine with data leaves this error to its member. The agent then stays, so that `quorate restart` can show the
   // error, and can restart the machine once it is corrected.

@@ -145,9 +145,6 @@ function readSecret(secretFile: string): string | undefined {
   const fromVariable = process.env[SECRET_VARIABLE]?.trim() || undefined;
   if (secretFile === "") return fromVariable;
   const secret = readSecretFile(secretFile);
-  // Version 0.4 also accepts a file with `SERVER/TOKEN#SECRET`, so a service may still encrypt its backups with one.
-  const afterToken = /\/[0-9a-f]{48}\/*#([0-9a-f]{64})$/.exec(secret)?.[1];
-  if (afterToken !== undefined) return afterToken;
   return secretFile === process.env["QUORATE_SECRET_FILE"] && hasJoinSecret(secret) ? fromVariable : secret;
 }
 

@@ -25,19 +25,13 @@ export async function chooseJoinUrl({
   const isTyped = typed.has("discovery") || typed.has("secret-file");
   if (!isTyped && hasEndpointFlags(given)) return undefined;
   const discovery = isTyped ? typedDiscovery : values.discovery;
-  const variables = [JOIN_URL_VARIABLE, "QUORATE_DISCOVERY", "ETCD_DISCOVERY"].map(
-    (name) => environment[name],
-  );
+  const variables = [JOIN_URL_VARIABLE, "ETCD_DISCOVERY"].map((name) => environment[name]);
   // Most commands have no join URL. Return early, so that they do not have to load the modules that read one.
   if (![discovery, values.secretFile, ...variables].some(Boolean) && !existsSync(MEMBER_ENV_FILE))
     return undefined;
   const { findJoinUrl } = await import("#client/signed/find-join-url.ts");
   const { isSigned } = await import("#client/signed/join-url.ts");
-  const shared = isTyped ? "" : (environment["QUORATE_DISCOVERY"] ?? "");
-  const found = findJoinUrl(
-    { ...values, joinUrl: discovery || (isSigned(shared) ? shared : "") },
-    environment,
-  );
+  const found = findJoinUrl({ ...values, joinUrl: discovery }, environment);
   // Treat any value of QUORATE_JOIN_URL as a join URL, so that a malformed value causes an error instead of a
   // connection to localhost.
   return found !== undefined && (isSigned(found) || found === environment[JOIN_URL_VARIABLE])

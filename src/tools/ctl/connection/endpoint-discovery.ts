@@ -5,6 +5,7 @@ import { readMemberValue } from "#client/registration/initial-cluster.ts";
 import { isSigned } from "#client/signed/join-url.ts";
 import { readV2 } from "#client/v2/requests.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
+import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
@@ -32,13 +33,7 @@ export async function discoverEndpoints(values: GlobalValues): Promise<readonly 
 /** A token lists only peer URLs, so this fetches the client URLs from one of the peers. */
 async function discoverByToken(values: GlobalValues): Promise<readonly string[]> {
   const { discovery, cacert: caFile, cert: certFile, key: keyFile, dialTimeout: timeoutMs } = values;
-  // Fall back to --cacert, --cert and --key, because earlier releases used them for both the service and the members of
-  // an open token.
-  const { url, http } = createTokenService(discovery, {
-    caFile: values.discoveryCacert || caFile,
-    certFile: values.discoveryCert || certFile,
-    keyFile: values.discoveryKey || keyFile,
-  });
+  const { url, http } = createTokenService(discovery, getDiscoveryTlsFiles(values));
   const peerUrls = await readPeerUrls({ url, http, timeoutMs });
   const { options: tls } = openTlsFiles({ caFile, certFile, keyFile });
   const failures: string[] = [];

@@ -71,8 +71,6 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
 test.for([
   ["backup fetch saved.db", "--backup-from is missing"],
   ["backup fetch --backup-from backups", "FILE is missing"],
-  ["backup --to backups --keep 14", "use `quorate registry backup`"],
-  ["backup --data-dir quorate-data saved.db", "use `quorate registry backup`"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
   ["join --backup-piece-interval 0s", "expected a duration from 1s to 10m, or off"],
   ["join --backup-to s3://backups/./c", 'a prefix without "."'],
@@ -106,23 +104,4 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
       /^TIME +SIZE\n2026-01-01/,
     );
   }
-});
-
-test("the registry's backups are decrypted with a file that holds SERVER/TOKEN#SECRET, as in 0.4", async () => {
-  const folder = createTemporaryFolder();
-  const secret = "ab".repeat(32);
-  const format = createEncryptedFormat(new TokenKey(secret), "discovery");
-  const store = new BackupStore(await openDestination(folder), format);
-  await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
-  const secretFile = join(createTemporaryFolder(), "secret");
-  writeFileSync(secretFile, `https://discovery.example.com/${"0".repeat(48)}#${secret}\n`);
-  const { stdout } = await quorate([
-    "registry",
-    "backup",
-    "--backup-from",
-    folder,
-    "--secret-file",
-    secretFile,
-  ]);
-  expect(stdout).toMatch(/^TIME +SIZE\n2026-01-01/);
 });

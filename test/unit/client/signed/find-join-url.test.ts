@@ -25,14 +25,7 @@ test("the flag beats the file, which beats the variables, which beat the package
   expect(findJoinUrl({}, { ETCD_DISCOVERY: "etcd" }, unit)).toBe("etcd");
   expect(findJoinUrl({}, {}, unit)).toBe("unit");
   expect(findJoinUrl({}, {}, writeFile(`QUORATE_SECRET_FILE=${secretFile}`))).toBe(JOIN_URL);
-  expect(findJoinUrl({}, {}, writeFile(`QUORATE_DISCOVERY=${JOIN_URL}`))).toBe(JOIN_URL);
   expect(findJoinUrl({}, {}, `${unit}.missing`)).toBeUndefined();
-});
-
-test("the file beats QUORATE_DISCOVERY, which the parser has put into the flag", () => {
-  const secretFile = writeFile(JOIN_URL);
-  expect(findJoinUrl({ joinUrl: "old", secretFile }, { QUORATE_DISCOVERY: "old" })).toBe(JOIN_URL);
-  expect(findJoinUrl({ joinUrl: "old" }, { QUORATE_DISCOVERY: "old", QUORATE_JOIN_URL: "new" })).toBe("old");
 });
 
 test("an empty QUORATE_JOIN_URL hides the packaged unit", () => {

@@ -41,7 +41,6 @@ test("without flags, every option has its default", () => {
     dnsSecondaries: [],
     hasDnsSecondaries: false,
     dnsAllowTransfer: [],
-    ignoredFlags: [],
     logLevel: "info",
     logFormat: "auto",
   });
@@ -191,21 +190,12 @@ test("--help lists the flags by group, and skips validation", () => {
   expect(text).toMatch(/\(default 168h;\s+QUORATE_TOKEN_TTL\)/);
 });
 
-test("--rate-limit=0 lifts the limits per network, and the limits that --storage-limit replaced are accepted", () => {
-  const flags = ["--rate-limit=0", "--storage-limit=2", "--registration-limit=100"];
+test("--rate-limit=0 lifts the limits per network, and --storage-limit still applies", () => {
+  const flags = ["--rate-limit=0", "--storage-limit=2"];
   expect(readServeOptions(flags, {})).toMatchObject({
     trustsClients: true,
-    ignoredFlags: ["registration-limit"],
     storageBytesMax: 2 * 1024 * 1024,
   });
   const etcd = ["--store=etcd", "--store-endpoints=http://a:2379"];
-  expect(readServeOptions(etcd, { QUORATE_STORE_WRITE_LIMIT: "5" })?.storageBytesMax).toBeUndefined();
-  expect(read(["--store-write-limit=5"]).ignoredFlags).toEqual(["store-write-limit"]);
-  expect(describeFlags(SERVE_FLAGS)).not.toMatch(/registration-limit|write-limit/);
-});
-
-test("--dns-threads is accepted, and reported as ignored only if it is set", () => {
-  expect(read(["--dns-threads=2"]).ignoredFlags).toEqual(["dns-threads"]);
-  expect(readServeOptions([], { QUORATE_DNS_THREADS: "0" })?.ignoredFlags).toEqual(["dns-threads"]);
-  expect(read([]).ignoredFlags).toEqual([]);
+  expect(readServeOptions(etcd, {})?.storageBytesMax).toBeUndefined();
 });

@@ -20,7 +20,7 @@ test.each([
   [`quorate join -- /opt/store --discovery ${URL}`, {}],
   [`quorate join --join-url ${URL} -- etcd --discovery http://other/token`, {}],
   ["quorate join", { QUORATE_JOIN_URL: URL }],
-  ["/usr/bin/quorate join -- quorate node", { QUORATE_DISCOVERY: URL }],
+  ["/usr/bin/quorate join -- quorate node", { QUORATE_JOIN_URL: URL }],
 ])("doctor finds the member's settings in %s", (line, environment) => {
   for (const command of [`${line} --data-dir /d`.split(" "), ["sh", "-c", `exec ${line} --data-dir /d`]])
     expect(readSubject([], command, environment).nodes).toMatchObject([

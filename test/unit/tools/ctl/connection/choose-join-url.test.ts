@@ -20,7 +20,7 @@ function invoke(environment: Environment, ...argv: string[]): CtlInvocation {
   };
 }
 
-test.for(["QUORATE_JOIN_URL", "QUORATE_DISCOVERY", "ETCD_DISCOVERY", "ETCDCTL_DISCOVERY"])(
+test.for(["QUORATE_JOIN_URL", "ETCD_DISCOVERY", "ETCDCTL_DISCOVERY"])(
   "explicit endpoints beat a join URL in %s",
   async (name) => {
     const inherited = { [name]: JOIN_URL };

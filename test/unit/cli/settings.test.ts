@@ -1,4 +1,4 @@
-/** The settings of version 0.4 that must keep working, and the errors for its other spellings. */
+/** The settings that must keep working after an upgrade, and the errors for a setting in the wrong place. */
 import { afterEach, expect, test, vi } from "vitest";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
@@ -18,23 +18,24 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Never remove a name from these two lists. Each flag of `serve` also had a variable. */
-const SERVE_FLAGS_04 = `
+const RELEASED_SERVE_FLAGS = `
   public contact acme-directory acme-eab-kid acme-eab-hmac-key-file listen-http public-url trust-proxy
   rate-limit client-limit wait-timeout cert-file key-file client-cert-auth trusted-ca-file
   client-crl-file new-key admin-key private-metrics require-owner-key data-dir data max-size
   storage-limit token-ttl report-ttl gc-interval allow-custom-tokens store store-endpoints store-srv
   store-prefix store-cacert store-cert store-key store-user store-password-file store-password
-  listen-dns dns-zone dns-allow-domain dns-caa dns-client-port dns-rate-limit dns-threads
+  listen-dns dns-zone dns-allow-domain dns-caa dns-client-port dns-rate-limit
   dns-name-server dns-name-server-address dns-secondary dns-allow-transfer log-level log-format
-  registration-limit store-write-limit`;
-const JOIN_VARIABLES_04 = `
+  memory-limit max-permanent-tokens`;
+const RELEASED_JOIN_VARIABLES = `
   QUORATE_DISCOVERY QUORATE_SECRET_FILE QUORATE_REPLACE_AFTER QUORATE_DISCOVERY_FALLBACK
   QUORATE_JOIN_ONLY QUORATE_REJOIN QUORATE_ALLOW_LESS_PROTECTION QUORATE_AGENT_PORT
   QUORATE_LISTEN_STATUS QUORATE_WATCHDOG QUORATE_NAME_SERVER QUORATE_DRY_RUN QUORATE_ADDRESS
   QUORATE_BACKUP_TO QUORATE_BACKUP_INTERVAL QUORATE_BACKUP_KEEP QUORATE_MANAGE_SPACE ETCDCTL_CACERT
   ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_INSECURE_TRANSPORT
   ETCDCTL_INSECURE_SKIP_TLS_VERIFY QUORATE_DISCOVERY_CACERT QUORATE_DISCOVERY_CERT QUORATE_DISCOVERY_KEY
-  QUORATE_LOG_FORMAT`;
+  QUORATE_LOG_FORMAT QUORATE_BACKUP_PIECE_INTERVAL QUORATE_EXIT_TO_RESTART QUORATE_REVOKED QUORATE_TLS_SAN
+  QUORATE_MAINTENANCE_WINDOW`;
 
 const split = (text: string): string[] => text.trim().split(/\s+/);
 const run = (line: string) => runHere(split(line).map((word) => WORDS[word] ?? word));
@@ -50,18 +51,18 @@ function readsVariable(flags: FlagGroups, variable: string): boolean {
   }
 }
 
-test("serve still has every flag and variable of 0.4", () => {
+test("serve still has every flag and variable of 0.5", () => {
   const isKept = (name: string): boolean =>
     findFlag(mergeFlagGroups(ACCEPTED_FLAGS), name) !== undefined &&
     readsVariable(ACCEPTED_FLAGS, toVariableName(name, "QUORATE_"));
-  expect(split(SERVE_FLAGS_04).filter((name) => !isKept(name))).toEqual([]);
+  expect(split(RELEASED_SERVE_FLAGS).filter((name) => !isKept(name))).toEqual([]);
 });
 
-test("join still reads every variable of 0.4", () => {
-  expect(split(JOIN_VARIABLES_04).filter((name) => !readsVariable(JOIN_FLAGS, name))).toEqual([]);
+test("join still reads every variable of 0.5", () => {
+  expect(split(RELEASED_JOIN_VARIABLES).filter((name) => !readsVariable(JOIN_FLAGS, name))).toEqual([]);
 });
 
-test.for(["QUORATE_JOIN_URL", "QUORATE_DISCOVERY", "ETCD_DISCOVERY"])(
+test.for(["QUORATE_JOIN_URL", "ETCD_DISCOVERY"])(
   "a join URL in %s works for join and for an operator's command",
   async (name) => {
     const environment: Environment = { [name]: JOIN_URL };
@@ -80,24 +81,6 @@ test.for(["QUORATE_JOIN_URL", "QUORATE_DISCOVERY", "ETCD_DISCOVERY"])(
 );
 
 test.for([
-  ["token resize JOIN_URL 5", "quorate resize SIZE"],
-  ["backup --now --discovery JOIN_URL", "quorate backup now"],
-  ["backup -list", "quorate backup list"],
-  ["backup --list --from=backups", "quorate backup list|fetch [FILE] --backup-from"],
-  ["backup snapshot.db --from backups", "quorate backup list|fetch [FILE] --backup-from"],
-  ["backup now --discovery JOIN_URL", "quorate backup now --join-url"],
-  ["registry backup --from backups", "quorate registry backup --backup-from"],
-  ["up --data-dir x --kill leader", "quorate up kill NAME"],
-  ["up --destroy=infra1", "quorate up destroy NAME"],
-  ["up --restore latest --backup-to backups", "quorate up --restore TIME --backup-from"],
-  ["status --discovery JOIN_URL", "quorate status --join-url"],
-  ["token delete --discovery JOIN_URL", "quorate token delete --join-url"],
-  ["up --data x", "quorate up --data-dir"],
-  ["discover --token-url OPEN_URL", "quorate discover --discovery"],
-  ["discover --peer-url http://a:2380", "quorate discover --peer-urls"],
-  ["token create --ca-file ca.pem", "quorate new --discovery-cacert"],
-  ["new --key-file a.key --cert-file a.pem", "quorate new --discovery-cert FILE --discovery-key"],
-  ["token list --key-file admin.key", "quorate token list --access-key-file"],
   ["join --discovery JOIN_URL -- true", "quorate join --join-url"],
   ["join --join-url OPEN_URL -- true", "quorate join --discovery"],
   ["ctl get a --discovery JOIN_URL", "quorate ctl --join-url"],
@@ -110,14 +93,20 @@ test.for([
   expect(stderr).not.toContain(KEY.reveal());
 });
 
-test.for([
-  ["ctl get a", "ETCDCTL_DISCOVERY_URL", "ETCDCTL_DISCOVERY"],
-  ["new", "QUORATE_CACERT", "QUORATE_DISCOVERY_CACERT"],
-  ["token list", "QUORATE_KEY", "QUORATE_DISCOVERY_KEY"],
-  ["discover", "QUORATE_TOKEN_URL", "QUORATE_DISCOVERY"],
-] as const)("quorate %s fails with %s, and names %s", async ([line, old, current]) => {
-  vi.stubEnv(old, "x");
-  expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(`use ${current},`) });
+test("join rejects a join URL in QUORATE_DISCOVERY, without quoting it", async () => {
+  vi.stubEnv("QUORATE_DISCOVERY", JOIN_URL);
+  const { code, stderr } = await run("join --dry-run -- true");
+  expect({ code, stderr }).toEqual({ code: 2, stderr: expect.stringContaining("to QUORATE_JOIN_URL") });
+  expect(stderr).not.toContain(KEY.reveal());
+});
+
+test("ctl with ETCDCTL_API=2 recommends etcdctl instead of using the v3 API", async () => {
+  vi.stubEnv("ETCDCTL_API", "2");
+  expect(await run("ctl get /key")).toMatchObject({
+    code: 1,
+    stdout: "",
+    stderr: expect.stringContaining("etcd's own etcdctl"),
+  });
 });
 
 test.for([
