@@ -13,16 +13,14 @@ import { findMachines, type MachineHints } from "./api/find-machines.ts";
 import { type FollowIo, printOnce } from "./recovery/follow-attempt.ts";
 import { joinNames } from "./recovery/format-plan.ts";
 import { assessCluster } from "./rules/health/assess-cluster.ts";
-import { type ClusterStatus, findMembership, toClusterStatus } from "./rules/health/cluster-status.ts";
+import { type ClusterStatus, toClusterStatus } from "./rules/health/cluster-status.ts";
 import { compareSettings, describeChanges } from "./rules/health/compare-settings.ts";
 import type { AnsweringMachine } from "./rules/machine-survey.ts";
 import {
-  assessRestart,
   classifyMachine,
   findAbsence,
   findAgain,
   findRestartFailure,
-  getRun,
   hasName,
   needsTurn,
   planRestart,
@@ -124,8 +122,8 @@ class RollingRestart {
     for (const untilMs = clock.now() + timeoutMs; ; await this.#pause()) {
       const view = await this.#survey();
       const { before, now } = this.#chooseNext(view);
-      if (now === undefined || getRun(now) !== getRun(before)) return this.#awaitReturn(before, untilMs);
-      const obstacle = now.activity.type === "stopping" ? undefined : await this.#order(now, view);
+      if (now === undefined || now.run !== before.run) return this.#awaitReturn(before, untilMs);
+      const obstacle = now.activity.type === "stopping" ? undefined : await this.#order(now);
       if (clock.now() < untilMs) continue;
       const waited = `after ${formatDuration(timeoutMs)}`;
       if (obstacle === undefined) throw this.#stop({ problem: `${now.name} has not stopped ${waited}` });
@@ -148,12 +146,12 @@ class RollingRestart {
       const view = await this.#survey();
       const now = findAgain(before, this.#known, view.machines);
       if (now === undefined) silentMs += clock.now() - lastMs;
-      else if (getRun(now) === getRun(before)) return;
+      else if (now.run === before.run) return;
       lastMs = clock.now();
       if (silentMs >= SILENCE_MS) throw this.#stop(explainSilence(before), before);
       const absence = now ? findAbsence(before, now, view, this.#wasDown) : `${before.name} does not answer`;
       if (now !== undefined && absence === undefined) {
-        if (ready?.run !== getRun(now)) ready = { run: getRun(now), sinceMs: clock.now() };
+        if (ready?.run !== now.run) ready = { run: now.run, sinceMs: clock.now() };
         if (clock.now() - ready.sinceMs < minReadyMs) continue;
         this.#pending = this.#pending.filter((each) => each !== before);
         return print([`${now.name} is back`, ...describeChanges(before, now)].join("; "));
@@ -173,8 +171,7 @@ class RollingRestart {
   #chooseNext(view: ClusterStatus): { before: AnsweringMachine; now: AnsweringMachine | undefined } {
     const ranked = this.#pending.map((before) => {
       const now = findAgain(before, this.#known, view.machines);
-      const isUnderWay =
-        now === undefined || getRun(now) !== getRun(before) || now.activity.type === "stopping";
+      const isUnderWay = now === undefined || now.run !== before.run || now.activity.type === "stopping";
       return { before, now, rank: isUnderWay ? -1 : rankMachine(now, view) };
     });
     return ranked.reduce((first, each) => (each.rank < first.rank ? each : first));
@@ -184,25 +181,20 @@ class RollingRestart {
   #checkRestarted({ machines }: ClusterStatus): void {
     for (const before of this.#known) {
       const now = findAgain(before, this.#known, machines);
-      const failure = now && getRun(now) !== getRun(before) ? findRestartFailure(before, now) : undefined;
+      const failure = now && now.run !== before.run ? findRestartFailure(before, now) : undefined;
       if (failure !== undefined) throw this.#stop(failure, before);
     }
   }
 
-  /** Orders the restart, or asks the operator for it. Returns why the machine may not stop yet, if there is a reason. */
-  async #order(machine: AnsweringMachine, view: ClusterStatus): Promise<string | undefined> {
-    const { name, run, version } = machine;
-    const { force } = this.#request;
-    const obstacle = await (run === undefined
-      ? findObstacleForOldAgent(machine, view, force)
-      : this.#sendOrder(machine, run));
-    if (obstacle !== undefined) this.#show(`Waiting to restart ${name}: ${obstacle}`);
-    else if (run !== undefined) this.#show(`Restarting ${name}`);
-    else this.#show(`Run ${UNIT_COMMAND} on ${name} now, because quorate ${version} cannot restart itself`);
+  /** Orders the restart. Returns why the machine may not stop yet, if there is a reason. */
+  async #order(machine: AnsweringMachine): Promise<string | undefined> {
+    const { name } = machine;
+    const obstacle = await this.#sendOrder(machine);
+    this.#show(obstacle === undefined ? `Restarting ${name}` : `Waiting to restart ${name}: ${obstacle}`);
     return obstacle;
   }
 
-  async #sendOrder({ name, address }: AnsweringMachine, run: string): Promise<string | undefined> {
+  async #sendOrder({ name, address, run }: AnsweringMachine): Promise<string | undefined> {
     const { network, signal } = this.#io;
     try {
       return (await network.connect(address, signal).restart({ run, force: this.#request.force })).waitingFor;
@@ -271,22 +263,6 @@ class RollingRestart {
   }
 }
 
-/** An agent of version 0.4 cannot take its own turn, so the command applies the same rule to its last survey. */
-function findObstacleForOldAgent(
-  own: AnsweringMachine,
-  view: ClusterStatus,
-  force: boolean,
-): string | undefined {
-  if (!needsTurn(own)) return undefined;
-  const answers = view.members.map((member) => ({
-    member,
-    machine: view.machines.find((each) => findMembership(each, view) === member),
-  }));
-  // The agents have answered at different moments, so their applied indexes cannot be compared.
-  const { isReady, reason } = assessRestart({ own, answers }, force, 0);
-  return isReady ? undefined : reason;
-}
-
 function explainSilence({ name }: AnsweringMachine): Problem {
   return {
     problem: `the agent of ${name} has not come back within ${formatDuration(SILENCE_MS)}`,
@@ -302,7 +278,7 @@ function formatPlan(
   const rows = planned.map((machine) =>
     [machine.name, classifyMachine(machine, view), describeMethod(machine)].map(toPrintable),
   );
-  const partial = planned.filter(({ run, exitsToRestart }) => run !== undefined && !exitsToRestart);
+  const partial = planned.filter(({ exitsToRestart }) => !exitsToRestart);
   const notes = [
     planned.length > 1 &&
       "The machines restart one at a time, and the command stops at the first that fails.",
@@ -316,7 +292,6 @@ function formatPlan(
   return notes.length === 0 ? [...table, ""] : [...table, "", ...notes, ""];
 }
 
-function describeMethod({ run, exitsToRestart, version }: AnsweringMachine): string {
-  if (run === undefined) return `by hand (quorate ${version})`;
+function describeMethod({ exitsToRestart }: AnsweringMachine): string {
   return exitsToRestart ? "agent and member" : "only the member";
 }

@@ -53,7 +53,7 @@ export function createEncryptedFormat(
   const contentKey = Buffer.from(keys.content, "hex");
   const formatName = (info: BackupInfo): string => {
     const { time, generation, revision, lastEntry, clusterId } = info;
-    // Names in the first version of the format had no term and index.
+    // A term of 0 means that the position in the log is unknown.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
     const mark = info.isOfStoppedMember ? STOPPED_MARK : "";

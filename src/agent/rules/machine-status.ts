@@ -24,12 +24,12 @@ export interface MachineStatus extends Contact {
    * one disk.
    */
   readonly instance: string;
-  /** Changes with each restart, also if only the member restarts. Undefined for an agent of version 0.4. */
-  readonly run?: string | undefined;
+  /** Changes with each restart, also if only the member restarts. */
+  readonly run: string;
   /** Whether `quorate restart` ends the agent, and not only its member. */
-  readonly exitsToRestart?: boolean | undefined;
+  readonly exitsToRestart: boolean;
   /** The settings that should be equal on all machines, by flag, without those that have their default. No secrets. */
-  readonly settings?: Readonly<Record<string, string>> | undefined;
+  readonly settings: Readonly<Record<string, string>>;
   readonly activity: MachineActivity;
   readonly failure?: MemberFailure | undefined;
   /** The problems in spite of which the member was last started. */
@@ -99,7 +99,7 @@ export interface MachineActivity {
   readonly reason?: string | undefined;
   /**
    * A waiting machine's countdown: the time until it replaces the member that `reason` names, as of its last survey.
-   * Undefined if it waits for anything else, and from an agent of version 0.4.
+   * Undefined if it waits for anything else.
    */
   readonly leftMs?: number | undefined;
 }
@@ -191,7 +191,7 @@ export interface MemberStatus {
   readonly role: "leader" | "follower" | "no-leader" | "starting" | "unknown";
   /**
    * Whether it has just answered a linearizable read over gRPC, even with a permission error. Undefined if the agent
-   * cannot connect to its member, for example because of a certificate, and if it has version 0.4.
+   * cannot connect to its member, for example because of a certificate.
    */
   readonly serves?: boolean | undefined;
   /** Whether it does not serve, but has lately applied entries, received a snapshot or worked on its start. */
@@ -280,7 +280,7 @@ export function hasLeader(member: MemberStatus | undefined): boolean {
   return member?.role === "leader" || member?.role === "follower";
 }
 
-/** Whether the member serves clients. For an agent of version 0.4, the member's own claim has to do. */
+/** Whether the member serves clients. If its agent cannot try a read, the member's own claim has to do. */
 export function isServing(member: MemberStatus | undefined): boolean {
   return member?.serves ?? hasLeader(member);
 }
@@ -305,7 +305,7 @@ export function toMemberEvidence(machine: MachineStatus): MemberEvidence {
   const { activity, failure, data, member, alarms = [] } = machine;
   const isLearner = isLearnerMachine(machine);
   const serves = isServing(member) && !isLearner;
-  // An agent of version 0.4 does not follow the progress of a start.
+  // Right after a start, the agent has not measured any progress yet.
   const isAdvancing = member?.isAdvancing ?? member?.role === "starting";
   // Such a member answers at its peer port, but its agent cannot ask it more, for example because of a certificate.
   const isUnreadable = member?.role === "unknown" && member.cluster !== undefined;

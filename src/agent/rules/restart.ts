@@ -148,11 +148,6 @@ export function assessRestart(evidence: StopEvidence, force: boolean, awaitedInd
     : { isReady: false, reason: `the quorum may depend on the vote of ${own.name}` };
 }
 
-/** Returns the name of a machine's present run. An agent of version 0.4 only has the ID of its process. */
-export function getRun({ run, instance }: MachineStatus): string {
-  return run ?? instance;
-}
-
 /**
  * Finds a machine in a later survey. A restart changes its instance, and a new setting may change its name, its address
  * or its member.

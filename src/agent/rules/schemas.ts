@@ -331,11 +331,9 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   ...CONTACT_FIELDS,
   ...RECOVERY_FIELDS,
   instance: ID,
-  run: v.optional(NAME),
-  exitsToRestart: v.optional(v.boolean()),
-  settings: v.optional(
-    v.pipe(v.record(definePattern(/^--[\w.-]{1,99}$/), PROSE), v.maxEntries(SETTINGS_MAX)),
-  ),
+  run: NAME,
+  exitsToRestart: v.boolean(),
+  settings: v.pipe(v.record(definePattern(/^--[\w.-]{1,99}$/), PROSE), v.maxEntries(SETTINGS_MAX)),
   activity: ACTIVITY,
   failure: v.optional(MEMBER_FAILURE),
   warnings: v.optional(

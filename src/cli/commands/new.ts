@@ -108,7 +108,7 @@ export const newToken = defineCommand({
     const status = await service.status(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
     if (status?.domain !== undefined) {
       printNote(`DNS domain: ${status.domain}`);
-      if (key === undefined && status.lifetime !== undefined) printNote(status.lifetime);
+      if (key === undefined) printNote(status.lifetime);
     }
     syncOutput();
     return code;

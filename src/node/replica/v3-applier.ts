@@ -42,8 +42,8 @@ export class V3Applier {
   }
 
   /**
-   * Rewrites the backend's membership when the v2 store reaches the backend's index. Databases from etcd 3.5.16 and from
-   * earlier versions of quorate hold each member as it was when it was added.
+   * Rewrites the backend's membership when the v2 store reaches the backend's index. Databases from etcd 3.5.16 hold
+   * each member as it was when it was added.
    */
   repairMembership(applied: number): void {
     if (applied === 0 || applied !== this.#backend.consistentIndex) return;

@@ -73,8 +73,8 @@ export interface PurgeCount {
   readonly network: string;
   /** Tokens that were deleted, or would be without `confirm`. */
   readonly tokens: number;
-  /** How many of those tokens are permanent. Version 0.4 omits it. */
-  readonly permanent?: number | undefined;
+  /** How many of those tokens are permanent. */
+  readonly permanent: number;
   /** Tombstones that were deleted, or would be without `confirm`. */
   readonly tombstones: number;
   /** Matches that are kept because they are protected. */
@@ -120,7 +120,7 @@ export function addPurgeCounts(sums: Map<string, PurgeCount>, counts: readonly P
 
 export function sumPurgeCounts(counts: readonly PurgeCount[]): Omit<PurgeCount, "network"> {
   const sum = (field: Exclude<keyof PurgeCount, "network">): number =>
-    counts.reduce((total, count) => total + (count[field] ?? 0), 0);
+    counts.reduce((total, count) => total + count[field], 0);
   return {
     tokens: sum("tokens"),
     permanent: sum("permanent"),

@@ -153,13 +153,10 @@ export interface TokenStatus {
   readonly domain?: string | undefined;
   /** Port in the client SRV records. The start commands use it too. */
   readonly client_port: number;
-  /**
-   * Whether the token has a member list or a domain, and so never expires. Such a token is never evicted either. Version
-   * 0.4 omits it.
-   */
-  readonly permanent?: boolean | undefined;
-  /** Until when the token and its DNS names last, and who needs them, in words. Version 0.4 omits it. */
-  readonly lifetime?: string | undefined;
+  /** Whether the token has a member list or a domain, and so never expires. Such a token is never evicted either. */
+  readonly permanent: boolean;
+  /** Until when the token and its DNS names last, and who needs them, in words. */
+  readonly lifetime: string;
   /** etcd's cluster ID in hex, if known. It is known once the cluster has reported or all its founders have registered. */
   readonly cluster_id?: string | undefined;
   /** Why the cluster is not healthy, the worst first. It is absent whenever `health` is. */

@@ -70,7 +70,10 @@ export interface SignedRegistration extends Signed {
   readonly nonce: string;
   /** The nonces of the earlier disks that have held this founder's slot, up to `REPLACED_MAX`. */
   readonly replaces?: readonly string[] | undefined;
-  /** How many of the other founders this machine has just reached. An agent of version 0.4 does not say. */
+  /**
+   * How many of the other founders this machine has just reached. Every agent sets it, but a registry from 0.5 may hold
+   * registrations without it, which nobody can sign again.
+   */
   readonly reached?: number | undefined;
   readonly agentPort?: number | undefined;
   readonly protection?: Protection | undefined;
@@ -94,8 +97,9 @@ export const MEMBER_STATES = ["up", "no-leader", "unreachable"] as const;
 /** The optional fields are absent if the member does not reveal them. */
 export interface MemberHealth {
   readonly id: string;
-  /** A coarser form of `condition`, which is all that agents and services of version 0.4 know. */
+  /** A coarser form of `condition`, which decides whether the member stays in DNS. */
   readonly state: (typeof MEMBER_STATES)[number];
+  /** Absent if nothing is known except that the member's peer port answers. */
   readonly condition?: MemberHealthWord | undefined;
   /** The last error of a failed member. Anybody with the token's URL can read it. */
   readonly error?: string | undefined;

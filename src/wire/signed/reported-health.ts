@@ -22,7 +22,7 @@ export const REPORT_INTERVAL_MS = 300_000;
 export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
 const YEAR_9999_MS = 253_370_764_800_000;
 
-/** Begins the reason of a machine whose member has failed. A new kind of announcement would be rejected by version 0.4. */
+/** Begins the reason of a machine whose member has failed. A new kind of announcement would be rejected by version 0.5. */
 export const FAILURE_PREFIX = "its member has failed: ";
 const RUN_STATUS = "run `quorate status`, which says what to do";
 
@@ -156,7 +156,7 @@ function toMemberFacts(member: ReportedMember, health: Health | undefined): Memb
   };
 }
 
-/** Translates the state in a report of version 0.4. The judge tells `stuck` from `no-quorum`. */
+/** Translates the state of a member that was reported without a condition. The judge tells `stuck` from `no-quorum`. */
 function toCondition(
   { state }: MemberHealth,
   isLearner: boolean,
@@ -223,7 +223,7 @@ export const AGENT_SILENT: Cause = {
 
 /**
  * Returns the word for a member on the page and in `?status`: its role if it is doing what it should, and otherwise its
- * health. `no-leader` is the word that version 0.4 has for `no-quorum`.
+ * health. There, `no-quorum` is called `no-leader`.
  */
 export function getMemberCondition({ members, isRecent }: ReportedVerdict, id: string): MemberCondition {
   const member = members.find((each) => each.id === id);

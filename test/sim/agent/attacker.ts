@@ -116,6 +116,9 @@ export class Attacker implements AgentApi {
     return Promise.resolve({
       ...CONTACT,
       instance: "bad",
+      run: "1",
+      exitsToRestart: false,
+      settings: {},
       activity: { type: "running" },
       aside: [],
       faults: [],

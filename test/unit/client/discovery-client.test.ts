@@ -22,6 +22,8 @@ const DETAILS = {
   summary: "s",
   missing: 3,
   client_port: 2379,
+  permanent: false,
+  lifetime: "",
   members: [],
   waiting: [],
   warnings: [],

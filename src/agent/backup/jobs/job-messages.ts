@@ -17,16 +17,16 @@ export interface JobLimits {
   readonly agentPid: number;
   /** The limit on its resident memory. */
   readonly memoryMib: number;
-  /** The job ends once it has done nothing but wait for this long. An agent of version 0.4 does not set it. */
-  readonly stallMs?: number | undefined;
+  /** The job ends once it has done nothing but wait for this long. */
+  readonly stallMs: number;
 }
 
 export interface JobRequest extends JobLimits {
   readonly protocol: number;
   readonly name: string;
   readonly input: unknown;
-  /** Whether the job may send `JobProgress`. An agent of version 0.4 would take that for the response. */
-  readonly wantsProgress?: boolean;
+  /** Whether the job may send `JobProgress`. */
+  readonly wantsProgress: boolean;
 }
 
 export interface JobProgress {

@@ -14,7 +14,7 @@ const CHECK_MS = 20;
 const PROGRESS_CPU_MS = 20;
 const STDERR = 2;
 
-const { agentPid, memoryMib, stallMs = Number.POSITIVE_INFINITY } = workerData as JobLimits;
+const { agentPid, memoryMib, stallMs } = workerData as JobLimits;
 let progressCpuMs = 0;
 /** Counted in checks instead of by the clock, so that a paused or overloaded machine does not use up the limit. */
 let stalledMs = 0;

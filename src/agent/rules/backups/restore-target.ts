@@ -43,8 +43,8 @@ export function isWholeBackup(backup: ListedBackup, target: RestoreTarget): bool
 
 /** Returns the backups from which a restore could start, the closest to the target first. It ignores their pieces. */
 export function listBefore<T extends ListedBackup>(backups: readonly T[], target: RestoreTarget): T[] {
-  // Ignore the milliseconds, because backups are listed with whole seconds. Only those of version 0.4 and those from
-  // before a restore have any.
+  // Ignore the milliseconds, because backups are listed with whole seconds. Only those from before a restore
+  // have any.
   const early = backups.filter(
     ({ time, revision }) => !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
   );

@@ -30,15 +30,15 @@ export function getEtcdVersion({ member, programVersion }: Machine): string | un
 }
 
 function listNames(machines: readonly Machine[]): readonly string[] {
-  const flags = new Set(machines.flatMap(({ settings = {} }) => Object.keys(settings)));
+  const flags = new Set(machines.flatMap(({ settings }) => Object.keys(settings)));
   return ["quorate", "etcd", ...[...flags].toSorted()];
 }
 
-/** Returns undefined if the value is unknown. An agent of version 0.4 does not report its settings. */
+/** Returns undefined if the version of etcd is unknown. */
 function getValue(name: string, machine: Machine): string | undefined {
   if (name === "quorate") return machine.version;
   if (name === "etcd") return getEtcdVersion(machine);
-  return machine.settings && (machine.settings[name] ?? DEFAULT);
+  return machine.settings[name] ?? DEFAULT;
 }
 
 function compareSetting(name: string, machines: readonly Machine[]): readonly Finding[] {
@@ -64,17 +64,17 @@ function compareSetting(name: string, machines: readonly Machine[]): readonly Fi
 
 /** One machine that accepts a revoked certificate is enough to make the revocation useless. */
 function compareRevoked(machines: readonly Machine[]): readonly Finding[] {
-  const listSerials = ({ settings }: Machine): readonly string[] => settings?.[REVOKED]?.split(",") ?? [];
+  const listSerials = ({ settings }: Machine): readonly string[] => settings[REVOKED]?.split(",") ?? [];
   const revoked = [...new Set(machines.flatMap(listSerials))];
   return findCauses(machines, (machine) => {
     const own = new Set(listSerials(machine));
     const missing = revoked.filter((serial) => !own.has(serial));
     if (missing.length === 0) return undefined;
-    const upgrade = machine.settings === undefined ? "upgrade quorate, " : "";
     return {
       code: "revoked_differs",
       predicate: `does not reject the certificates that other machines have revoked: ${missing.join(",")}`,
-      advice: `${upgrade}add them to QUORATE_REVOKED there and in the template for new machines, and run \`quorate restart\``,
+      advice:
+        "add them to QUORATE_REVOKED there and in the template for new machines, and run `quorate restart`",
     };
   });
 }

@@ -231,7 +231,7 @@ export class HealthWatch {
   }
 }
 
-/** Only a member that is `up` stays in DNS, also at a service of version 0.4, which knows no other field. */
+/** Only a member that is `up` stays in DNS. */
 function toState(result: MemberCheck["result"], isOutage = false): MemberHealth["state"] {
   if (result === "down") return "unreachable";
   if (isOutage || result === "no-leader") return "no-leader";

@@ -48,11 +48,9 @@ export function toClusterFacts(view: ClusterStatus, hints: TokenHints): ClusterF
 
 export function toMachineFacts(machine: AnsweringMachine): MachineFacts {
   const { name, activity, member, time, freeBytes, freeWalBytes = freeBytes, answerMs = 0 } = machine;
-  // An agent of version 0.4 only has the error in its activity.
-  const failure = machine.failure ?? { problem: activity.reason ?? "the reason is in the log" };
   return {
     name,
-    failure: toMemberEvidence(machine).hasFailed ? failure : undefined,
+    failure: toMemberEvidence(machine).hasFailed ? machine.failure : undefined,
     waitingFor: activity.type === "waiting" ? activity.reason : undefined,
     replacesInMs: activity.leftMs,
     isDiskFull: Math.min(freeBytes, freeWalBytes) < FREE_BYTES_MIN,
@@ -111,7 +109,7 @@ function describeAnswer(
   const evidence = toMemberEvidence(machine);
   const facts = toMachineFacts(machine);
   const damage = checkDamage(machine, view);
-  // An agent of version 0.4 only passes on its member's claims, and a leader whose disk hangs does not step down.
+  // An agent that cannot try a read only passes on its member's claims, and a leader whose disk hangs does not step down.
   const leader = view.serving?.member;
   const isDeposed =
     serves === undefined &&

@@ -90,7 +90,7 @@ export function findVersionProblem(machine: AnsweringMachine, first: AnsweringMa
   return catchProblem(() => checkVersion(getProgramVersion(machine), { voters, isDowngrading: false }));
 }
 
-/** An agent of version 0.4 makes no trial start for a member with data, but a running member reveals its version. */
+/** A wrapper script may hide the version from the agent, but a running member reveals it. */
 function getProgramVersion({ programVersion, member }: AnsweringMachine): ProgramVersion | undefined {
   return programVersion ?? (member?.version === undefined ? undefined : { own: member.version });
 }

@@ -23,7 +23,7 @@ export interface RecoveryRequest {
 
 /** The state to go back to. */
 export interface RestoreTarget {
-  /** In milliseconds since 1970. It is "latest" if `revision` is set, so that an agent of version 0.4 sees a restore. */
+  /** In milliseconds since 1970. It is "latest" if `revision` is set, because a request without a time is a recovery. */
   readonly time: number | "latest";
   readonly revision?: number | undefined;
 }

@@ -141,7 +141,7 @@ booted with --discovery-srv stops working without its DNS names.
 });
 
 function rejectPermanent({ permanent, domain }: TokenStatus): void {
-  if (permanent !== true) return;
+  if (!permanent) return;
   const token = domain === undefined ? "this token" : `the token of ${domain}`;
   throw new UsageError(`${token} is permanent, and was not deleted: ${PERMANENT_DELETION_RISK}`, {
     advice: "if its cluster is gone or does not use those names, add --yes",

@@ -147,7 +147,7 @@ function* assessApi({ url, host, health, about, grpcFailure }: OutsideFacts): Ge
     yield unchecked(
       "service_about_unknown",
       `${url}/about does not describe the service, so its discovery URLs, port 80 and DNS were not checked`,
-      "upgrade the service, and let any proxy pass that path",
+      "let any proxy in front of the service pass that path",
     );
   else if (!isLoopback(host) && new URL(about.url).origin !== new URL(url).origin)
     yield warning(

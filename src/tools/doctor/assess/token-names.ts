@@ -6,8 +6,8 @@ import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
 import { error, type Finding, warning } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";
 
-/** A hashed label, or a token of version 0.2, which was its own label. The service's zone follows it. */
-const TOKEN_DOMAIN = new RegExp(`(?:^|\\.)((?:${HASHED_LABEL_PREFIX})?[0-9a-f]{32}\\..+)$`, "i");
+/** A hashed label, followed by the service's zone. */
+const TOKEN_DOMAIN = new RegExp(`(?:^|\\.)(${HASHED_LABEL_PREFIX}[0-9a-f]{32}\\..+)$`, "i");
 
 export const SEE_REPAIR = "see `quorate docs troubleshoot/doctor the-members-dns-names-are-gone`";
 

@@ -104,7 +104,7 @@ test("the registry's plain backups have the names that earlier releases gave the
   expect(PLAIN_FORMAT.parse("discovery-20260102T030405Z.db.part")).toBeUndefined();
 });
 
-test("a backup in the first version of the format stays readable", async () => {
+test("a stored backup stays readable, even if its name has no position in the log", async () => {
   const { files, store } = open();
   files.set(
     "cluster-a953bbbc66d4-20010909T014640.000Z-g1-r7-c1-32e37d0a2079f6a53a57266d0322ac61.backup",

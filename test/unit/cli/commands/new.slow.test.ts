@@ -60,6 +60,7 @@ test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS
     registered: 0,
     missing: 7,
     client_port: 2379,
+    permanent: true,
     created_at: "",
     members: [],
     waiting: [],

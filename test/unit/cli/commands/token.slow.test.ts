@@ -45,6 +45,8 @@ test.for(["extend --by=1h", "delete", "show --json"])(
       registered: 0,
       missing: 1,
       client_port: 2379,
+      permanent: false,
+      lifetime: "",
       members: [],
       waiting: [],
       warnings: [],

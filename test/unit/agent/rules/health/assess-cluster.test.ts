@@ -80,6 +80,9 @@ function answer(
     agentPort: 2384,
     address: "/data/agent/agent.sock",
     instance: String(n),
+    run: "1",
+    exitsToRestart: false,
+    settings: {},
     activity: { type: "running" },
     data: createData(n, data),
     member: { role: n === 1 ? "leader" : "follower", version: "3.5.21", dbBytes: 1000, appliedIndex: 100 },
@@ -150,7 +153,7 @@ describe("the table of a cluster's status", () => {
 
   it.for([
     ["has failed its read", { serves: false }, { serves: true }],
-    ["is behind the new one, with agents of version 0.4", {}, {}],
+    ["is behind the new one, and no agent can try a read", {}, {}],
   ] as const)("shows a former leader as stuck if it %s", ([, hung, leading]) => {
     const verdict = evaluate([
       answer(1, { member: { role: "leader", appliedIndex: 90, ...hung } }),
@@ -524,7 +527,11 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     ["health_unknown", { member: { role: "unknown" } }, "voter unknown", /does not answer/],
     [
       "member_failed",
-      { member: undefined, activity: { type: "failed", reason: "panic" } },
+      {
+        member: undefined,
+        activity: { type: "failed", reason: "panic" },
+        failure: { problem: "panic", attempts: 1, forMs: 0 },
+      },
       "voter failed",
       /panic/,
     ],

@@ -7,7 +7,7 @@ import { makeMachine, makeSurvey, makeSurvivor } from "../builders.ts";
 const QUOTA = { "--quota-backend-bytes": "8000000000" };
 
 function compare(...changes: readonly Partial<AnsweringMachine>[]) {
-  return compareSettings(changes.map((change, at) => makeMachine(at + 1, { settings: {}, ...change })));
+  return compareSettings(changes.map((change, at) => makeMachine(at + 1, change)));
 }
 
 function assess(more: Partial<AnsweringMachine>, member: Partial<AnsweringMachine["member"]> = {}) {
@@ -32,10 +32,10 @@ test("a machine with another setting is named in a warning, even if it is only a
   ]);
 });
 
-test("an agent of 0.4 differs in its version, but its unknown settings are not compared", () => {
-  const newer = { settings: QUOTA, version: "0.5.0" };
-  expect(compare(newer, newer, { settings: undefined }).map(({ problem }) => problem)).toEqual([
-    "the machines differ in their version of quorate: m1, m2 have 0.5.0; m3 has 0.4.0",
+test("the versions of quorate are compared", () => {
+  const newer = { version: "0.6.0" };
+  expect(compare(newer, newer, { version: "0.5.0" }).map(({ problem }) => problem)).toEqual([
+    "the machines differ in their version of quorate: m1, m2 have 0.6.0; m3 has 0.5.0",
   ]);
 });
 
@@ -45,11 +45,11 @@ test("the versions of etcd are compared, but not with a node's", () => {
   expect(compare(old, { programVersion: { own: "3.7.1", isNode: true } })).toEqual([]);
 });
 
-test("a machine that lacks a revoked serial number is an error, and so is an agent of 0.4", () => {
+test("a machine that lacks a revoked serial number is an error", () => {
   const findings = compare(
     { settings: { "--revoked": "a,b" } },
     { settings: { "--revoked": "b" } },
-    { settings: undefined },
+    { settings: {} },
   );
   expect(findings).toMatchObject([
     {
@@ -58,7 +58,7 @@ test("a machine that lacks a revoked serial number is an error, and so is an age
       machines: ["m2"],
       problem: expect.stringMatching(/revoked: a$/),
     },
-    { code: "revoked_differs", machines: ["m3"], advice: expect.stringMatching(/^upgrade quorate/) },
+    { code: "revoked_differs", machines: ["m3"], problem: expect.stringMatching(/revoked: a,b$/) },
   ]);
 });
 

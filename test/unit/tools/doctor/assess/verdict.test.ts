@@ -32,6 +32,9 @@ function createMachine(n: number, more: Partial<AnsweringMachine> = {}): Answeri
   return {
     ...member(n),
     instance: `${n}`,
+    run: "1",
+    exitsToRestart: false,
+    settings: {},
     address: `10.0.0.${n}:2384`,
     activity: { type: "running" },
     data: createData(n),
