@@ -1,5 +1,6 @@
 #!/bin/sh
 # Builds the previous release and its packages in .cache/previous-release, for the tests of upgrades. Keeps a finished build.
+# With --minimal, it leaves out the packages, which only test/release needs.
 set -eu
 # `npm version` rewrites these two lines.
 # Version 0.5.0.
@@ -7,11 +8,15 @@ commit=b7cddfca
 
 cd "$(dirname "$0")/.."
 target=.cache/previous-release
-[ ! -e $target/built-$commit ] || exit 0
-rm -rf $target
-mkdir -p $target
-git archive $commit | tar -x -C $target
-cd $target
-npm ci --no-audit --no-fund --loglevel=error
-for format in deb archive; do npm run --silent package -- --test-build --only $format --compression 0; done
-touch built-$commit
+if [ ! -e $target/built-$commit ]; then
+  rm -rf $target
+  mkdir -p $target
+  git archive $commit | tar -x -C $target
+  (cd $target && npm ci --prefer-offline --no-audit --no-fund --loglevel=error)
+  touch $target/built-$commit
+fi
+if [ "${1-}" != --minimal ] && [ ! -e $target/packaged ]; then
+  cd $target
+  for format in deb archive; do npm run --silent package -- --test-build --only $format --compression 0; done
+  touch packaged
+fi
