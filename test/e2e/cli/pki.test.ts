@@ -13,9 +13,9 @@ import {
   quorateNode,
   requireBoth,
 } from "#test/support/lab/binaries.ts";
-import { etcdctl, READY } from "#test/support/lab/etcd.ts";
+import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
+import { etcdctl } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { startTlsCluster, type TlsMember } from "#test/support/lab/tls-cluster.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 /** Runs `quorate pki`, and returns the flags that it prints. */
@@ -25,7 +25,7 @@ async function pki(lab: Lab, ...args: readonly string[]): Promise<string[]> {
 }
 
 /** Returns the serial number of the certificate that a member presents to a new connection. */
-async function fetchSerial({ port }: TlsMember, dir: string): Promise<string> {
+async function fetchSerial({ clientPort: port }: ClusterMember, dir: string): Promise<string> {
   const read = (file: string): Buffer => readFileSync(join(dir, file));
   const files = { ca: read("ca.pem"), cert: read("root-client.pem"), key: read("root-client.key") };
   return new Promise((resolve, reject) => {
@@ -45,19 +45,22 @@ test("a mixed cluster works with pki's certificates while they are renewed and r
   );
   const dir = join(lab.dir, "pki");
   await pki(lab, "init");
-  const commands = [[ours.etcd, "node"], [older.etcd], [newer.etcd]];
+  const kinds = [ours, older, newer];
   const flags = await Promise.all(
-    commands.map(async (_command, at) => [
+    kinds.map(async (_kind, at) => [
       ...(await pki(lab, "server", "--name", `m${at}`, "--hosts", "127.0.0.1")),
       ...(await pki(lab, "peer", "--name", `m${at}`, "--hosts", "127.0.0.1")),
     ]),
   );
   const root = await pki(lab, "client", "--name", "root");
   const guest = await pki(lab, "client", "--name", "guest");
-  const members = await startTlsCluster(lab, commands, (at) => flags[at] ?? []);
-  await Promise.all(members.map(async ({ program }) => program.waitForOutput(READY)));
+  const cluster = await Cluster.found(lab, kinds, {
+    scheme: "https",
+    flags: (kind) => flags[kinds.indexOf(kind)] ?? [],
+  });
+  const { members } = cluster;
 
-  const urls = members.map(({ port }) => `https://127.0.0.1:${port}`);
+  const urls = members.map(({ clientUrl }) => clientUrl);
   const expectReplicated = async (value: string): Promise<void> => {
     for (const url of urls) {
       expect(await etcdctl(lab, newer, [url], "3", ...root, "put", "key", `${value} ${url}`)).toBe("OK");
@@ -74,9 +77,7 @@ test("a mixed cluster works with pki's certificates while they are renewed and r
   const after = await Promise.all(members.map(async (member) => fetchSerial(member, dir)));
   expect(after.filter((serial) => before.includes(serial))).toEqual([]);
   // A restarted member connects with renewed certificates on both sides.
-  const [first] = members;
-  const again = await first?.restart(flags[0] ?? []);
-  await again?.program.waitForOutput(READY);
+  await cluster.restart(cluster.at(0));
   await expectReplicated("renewed");
 
   for (const url of urls) expect(await etcdctl(lab, newer, [url], "3", ...guest, "get", "none")).toBe("");

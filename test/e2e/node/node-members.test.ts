@@ -6,30 +6,25 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
-import { Cluster } from "#test/support/lab/cluster.ts";
-import {
-  etcdctl,
-  READY,
-  startMember,
-  startSingleMember,
-  waitUntilHealthy,
-  waitUntilReady,
-} from "#test/support/lab/etcd.ts";
+import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
+import { etcdctl, READY, startMember, startSingleMember, waitUntilHealthy } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 const REMOVED = /the member has been permanently removed from the cluster/;
 
-test("a cluster grows from one member to three, and shrinks back to one", async (context) => {
+test("a cluster grows from one member to three, and shrinks back to one, through both APIs", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node], {
     // The strict check would require connections to be 5 s old before each change.
     flags: ["--snapshot-count", "50", "--strict-reconfig-check=false"],
   });
   await cluster.fill(cluster.members, 200, "alone");
+  const changeInV2 = ({ clientUrl }: ClusterMember, ...args: readonly string[]): Promise<string> =>
+    etcdctl(lab, node, [clientUrl], "2", "--no-sync", "member", ...args);
   // The log has been compacted, so the new member gets a snapshot.
   await cluster.add(node);
-  await cluster.add(node);
+  await cluster.add(node, (peerUrl) => changeInV2(cluster.at(0), "add", "third", peerUrl));
   await cluster.fill(cluster.members, 200, "together");
   const grown = await cluster.waitForSameTree();
   expect(grown).toContain("together-199");
@@ -39,10 +34,9 @@ test("a cluster grows from one member to three, and shrinks back to one", async 
   // Remove the leader and then another member. Each logs its removal and exits cleanly.
   const [second] = others;
   if (second === undefined) throw new Error("a cluster of one");
-  for (const leaving of [leader, second]) {
-    expect(await cluster.remove(leaving)).toBe(0);
-    expect(leaving.program.output).toMatch(REMOVED);
-  }
+  expect(await cluster.remove(leader, () => changeInV2(second, "remove", leader.id))).toBe(0);
+  expect(await cluster.remove(second)).toBe(0);
+  for (const { program } of [leader, second]) expect(program.output).toMatch(REMOVED);
   expect(cluster.members).toHaveLength(1);
   await cluster.fill(cluster.members, 50, "alone-again");
   expect(await cluster.waitForSameTree()).toContain("alone-again-49");
@@ -54,30 +48,22 @@ test("a cluster grows from one member to three, and shrinks back to one", async 
 
 test("a member moves to another address with its data", async (context) => {
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
-  const peerPorts = [await getFreePort(), await getFreePort(), await getFreePort()];
-  const list = peerPorts.map((port, at) => `m${at + 1}=http://127.0.0.1:${port}`).join(",");
-  const members = await Promise.all(
-    peerPorts.map(async (peerPort, at) =>
-      startMember(lab, node, { name: `m${at + 1}`, peerPort, flags: ["--initial-cluster", list] }),
-    ),
-  );
-  await waitUntilReady(members);
-  const [first, , third] = members;
-  if (first === undefined || third === undefined) throw new Error("three members");
+  const cluster = await Cluster.found(lab, [node, node, node], { flags: [] });
+  const first = cluster.at(0);
+  const third = cluster.at(2);
   const ctl = async (...args: readonly string[]): Promise<string> =>
     etcdctl(lab, etcd, [first.clientUrl], "2", "--no-sync", ...args);
   await ctl("set", "/before", "the move");
 
   await third.program.stop("SIGTERM");
   await waitUntilHealthy([first]);
-  const id = /^(\w+): name=m3 /m.exec(await ctl("member", "list"))?.[1];
   const peerPort = await getFreePort();
   const clientPort = await getFreePort();
-  await ctl("member", "update", id ?? "", `http://127.0.0.1:${peerPort}`);
+  await ctl("member", "update", third.id, `http://127.0.0.1:${peerPort}`);
   await ctl("set", "/during", "the move");
   const dataDir = join(lab.dir, "elsewhere");
   cpSync(third.dataDir, dataDir, { recursive: true });
-  const moved = await startMember(lab, node, { name: "m3", peerPort, clientPort, dataDir, flags: [] });
+  const moved = await startMember(lab, node, { name: third.name, peerPort, clientPort, dataDir, flags: [] });
   await moved.program.waitForOutput(READY);
   expect(await etcdctl(lab, etcd, [moved.clientUrl], "2", "--no-sync", "get", "/during")).toBe("the move");
   await first.program.stop("SIGKILL");

@@ -5,22 +5,12 @@
  */
 import { expect, test } from "vitest";
 import { getCatchUpEntries, getLoadFlags, SNAPSHOT_COUNT } from "#test/rigs/node-faults/v3/flags.ts";
+import { makeKindLead } from "#test/rigs/node-faults/v3/mixed-scenario.ts";
 import { type EtcdBinaries, etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
-import { etcdctl } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 
 const LAST_WORDS = "while all-have-restarted";
-
-/** Makes a member of this kind the leader. */
-async function makeLeader(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<void> {
-  const leader = await cluster.leader();
-  if (leader.kind === kind) return;
-  const [heir] = cluster.filterByKind(kind);
-  if (heir === undefined) throw new Error("no member of this kind");
-  await etcdctl(lab, leader.kind, [leader.clientUrl], "3", "move-leader", heir.id);
-  expect(await cluster.leader()).toBe(heir);
-}
 
 async function writeThroughAll(cluster: Cluster, what: string): Promise<void> {
   for (const member of cluster.running) await cluster.put(member, `/${what}/${member.name}`, `while ${what}`);
@@ -43,7 +33,7 @@ async function runLifecycle(
 ): Promise<string> {
   const cluster = await Cluster.found(lab, kinds, { flags: getLoadFlags });
   for (const kind of [ours, theirs]) {
-    await makeLeader(lab, cluster, kind);
+    await makeKindLead(cluster, kind);
     await writeThroughAll(cluster, kind === ours ? "quorate-leads" : "etcd-leads");
     await cluster.waitForSameTree();
   }
@@ -51,11 +41,11 @@ async function runLifecycle(
     [theirs, ours],
     [ours, theirs],
   ] as const) {
-    await makeLeader(lab, cluster, leading);
+    await makeKindLead(cluster, leading);
     const slow = cluster.filterByKind(lagging).find(({ id }) => id !== "") ?? cluster.members[0];
     if (slow === undefined) throw new Error("an empty cluster");
     await lag(cluster, slow, 50);
-    await makeLeader(lab, cluster, leading);
+    await makeKindLead(cluster, leading);
     await lag(cluster, slow, getCatchUpEntries(leading) + 2 * SNAPSHOT_COUNT);
   }
   for (const kind of [ours, theirs]) {

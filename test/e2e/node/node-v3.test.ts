@@ -5,7 +5,8 @@
 import { expect, test } from "vitest";
 import { type EtcdBinaries, etcd35, etcd36, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
-import { etcdctl, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { etcdctl } from "#test/support/lab/etcd.ts";
+import { callGateway } from "#test/support/lab/gateway.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
@@ -13,7 +14,7 @@ const FLAGS = ["--snapshot-count=60", "--experimental-snapshot-catchup-entries=2
 
 type Addressed = Pick<ClusterMember, "clientUrl">;
 
-/** Runs v3 etcdctl commands against members. */
+/** Sends v3 requests to members. */
 class Client {
   readonly #lab: Lab;
   readonly #etcd: EtcdBinaries;
@@ -31,7 +32,7 @@ class Client {
     let next = 0;
     const write = async (): Promise<void> => {
       for (let at = next++; at < count; at = next++)
-        await this.run(member, "put", `fill/${at % 20}`, `${value}-${at}`);
+        await callGateway(member, "kv/put", { key: btoa(`fill/${at % 20}`), value: btoa(`${value}-${at}`) });
     };
     await Promise.all(Array.from({ length: 6 }, write));
   }
@@ -76,22 +77,16 @@ test("etcd 3.6, etcd 3.5 and a node keep equal hashes under each of them as lead
     context,
     requireBoth(requireBoth(etcd35, etcd36), quorateNode),
   );
-  const flags = ["--discovery", await (await Quorate.start(lab)).newToken()];
-  const members = await Promise.all(
-    [older, newer, quorate].map((kind, at) => startMember(lab, kind, { name: `m${at}`, flags })),
-  );
-  await waitUntilReady(members);
+  const bootstrap = ["--discovery", await (await Quorate.start(lab)).newToken()];
+  const cluster = await Cluster.found(lab, [older, newer, quorate], { bootstrap, flags: [] });
+  const { members } = cluster;
   // A v2 quorum read, such as etcd 3.5's health check, would crash etcd 3.6 permanently.
-  const clientUrl = members.at(-1)?.clientUrl ?? "";
+  const { clientUrl } = cluster.at(-1);
   expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('"health":"true"');
   expect(await (await fetch(`${clientUrl}/v2/keys/?quorum=true`)).text()).toContain("runs etcd 3.6");
   const client = new Client(lab, older);
   for (const heir of members) {
-    const status = await Promise.all(members.map((member) => client.run(member, "endpoint", "status")));
-    const fields = status.map((line) => line.split(", "));
-    const leader = fields.findIndex(([, , , , leads]) => leads === "true");
-    const [, id = ""] = fields[members.indexOf(heir)] ?? [];
-    if (members[leader] !== heir) await client.run(members[leader] ?? heir, "move-leader", id);
+    await cluster.makeLeader(heir);
     await Promise.all(members.map((member) => client.fill(member, 30, `${member.name}-under-${heir.name}`)));
     expect((await client.fetchHashes(members)).size).toBe(1);
   }

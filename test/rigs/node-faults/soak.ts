@@ -59,8 +59,8 @@ async function runCluster(lab: Lab, kinds: readonly EtcdBinaries[], options: Soa
     faults = await disturbCluster(cluster, seed, signal);
   };
   const runLifecycle = async (): Promise<void> => {
-    for (const leaving of cluster.members) await replace(lab, cluster, leaving, leaving.kind);
-    await runMixedScenario(lab, cluster, [...new Set(kinds)]);
+    for (const leaving of cluster.members) await replace(cluster, leaving, leaving.kind);
+    await runMixedScenario(cluster, [...new Set(kinds)]);
   };
   const { operations, unheard } = await (api === "v2"
     ? runV2Faults(cluster, options, disturb)

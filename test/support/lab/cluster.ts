@@ -1,74 +1,53 @@
-/** A cluster of etcd members of any version and quorate nodes, all controlled through the v2 API. */
-import { rmSync } from "node:fs";
+/**
+ * A cluster of plain members: etcd 3.4 or newer, and quorate nodes. It is controlled through the v3 API. Only `put`,
+ * `fill` and `waitForSameTree` need the v2 API.
+ */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
-import { READY, startMember } from "./etcd.ts";
-import { eventually, observe } from "./eventually.ts";
+import { type Member, NOT_IN_SYNC_YET, READY, startMember, waitUntilReady } from "./etcd.ts";
+import { eventually, observe, retryUntilAccepted } from "./eventually.ts";
+import { callGateway, RESPONSE_TIMEOUT_MS } from "./gateway.ts";
 import type { Lab, Place } from "./lab.ts";
 import { PeerLinks } from "./peer-links.ts";
 import type { Program } from "./program.ts";
 import { FORM, sendRequest } from "./rig/http.ts";
 import type { SmallDisk } from "./small-disk.ts";
 
-/** A member takes at most 7 s to respond. */
-const RESPONSE_TIMEOUT_MS = 10_000;
 const FILL_KEYS = 50;
 /** Long timeouts keep a busy machine from causing elections. */
 export const STEADY: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=300"];
 
 export interface ClusterOptions {
   /** The flags for every start of every member. The default is `STEADY`. */
-  readonly flags?: readonly string[] | ((kind: EtcdBinaries) => readonly string[]);
+  readonly flags?: readonly string[] | ((kind: EtcdBinaries, member: Allocation) => readonly string[]);
   /** The bootstrap flags. The default is a static list. */
   readonly bootstrap?: readonly string[];
   /** The disk of the first founding member. */
   readonly disk?: SmallDisk;
+  /** With https, the flags must provide the certificates. This class has none, so it can only start and restart members. */
+  readonly scheme?: "http" | "https";
 }
 
-export interface ClusterMember {
-  readonly name: string;
-  readonly kind: EtcdBinaries;
+export interface ClusterMember extends Member {
+  kind: EtcdBinaries;
   /** The most recently started process. */
   program: Program;
-  readonly clientUrl: string;
-  /** The advertised peer URL. */
-  readonly peerUrl: string;
-  readonly clientPort: number;
-  readonly peerPort: number;
+  /** The port behind the link that holds the advertised peer port. */
   readonly listenPeerPort: number;
-  readonly dataDir: string;
+  readonly scheme: "http" | "https";
   readonly place?: Place;
   /** The member ID in hexadecimal. Empty until it is known. */
   id: string;
 }
 
-interface ListedMember {
-  readonly id: string;
-  readonly name: string;
-  readonly peerURLs: readonly string[];
-}
+/** A member that has not been started yet. */
+type Allocation = Omit<ClusterMember, "program">;
 
-/**
- * Whether this is etcd 3.6 or 3.7. Without the v2 API, this class can only found such a cluster and ask for its leader.
- */
-const lacksV2 = ({ version }: EtcdBinaries): boolean => /^3\.[67]\./.test(version);
 const toHexId = (decimal = "0"): string => BigInt(decimal).toString(16);
-
-async function callV3<T>(clientUrl: string, path: string): Promise<T> {
-  return (await (await fetchWithTimeout(`${clientUrl}/v3/${path}`, { method: "POST" })).json()) as T;
-}
-
-async function listMembersAt({ clientUrl, kind }: ClusterMember): Promise<readonly ListedMember[]> {
-  if (!lacksV2(kind))
-    return ((await (await fetchWithTimeout(`${clientUrl}/v2/members`)).json()) as { members: ListedMember[] })
-      .members;
-  const { members } = await callV3<{ members: (ListedMember & { ID: string })[] }>(
-    clientUrl,
-    "cluster/member/list",
-  );
-  return members.map(({ ID, name, peerURLs }) => ({ id: toHexId(ID), name, peerURLs }));
-}
+const toDecimalId = (hex: string): string => BigInt(`0x${hex}`).toString();
 
 export class Cluster {
   readonly links: PeerLinks;
@@ -99,8 +78,8 @@ export class Cluster {
     cluster.#members = await Promise.all(
       places.map(async (allocation) => cluster.#start(allocation, bootstrap)),
     );
-    await Promise.all(cluster.#members.map(async ({ program }) => program.waitForOutput(READY)));
-    await cluster.#learnIds();
+    await waitUntilReady(cluster.#members);
+    if (options.scheme !== "https") for (const member of cluster.#members) await cluster.#learnId(member);
     return cluster;
   }
 
@@ -112,6 +91,17 @@ export class Cluster {
     return this.#members.filter(({ program }) => program.running);
   }
 
+  /** The value of `--initial-cluster` that lists the current members. */
+  get initialCluster(): string {
+    return formatInitialCluster(this.#members);
+  }
+
+  at(index: number): ClusterMember {
+    const member = this.#members.at(index);
+    assert(member !== undefined, `there is no member ${index}`);
+    return member;
+  }
+
   filterByKind(kind: EtcdBinaries): readonly ClusterMember[] {
     return this.#members.filter((member) => member.kind === kind);
   }
@@ -120,13 +110,9 @@ export class Cluster {
   async leader(): Promise<ClusterMember> {
     return eventually("all members name one leader", async () => {
       const named = await Promise.all(
-        this.running.map(async ({ clientUrl, kind }) => {
-          if (lacksV2(kind))
-            return toHexId((await callV3<{ leader?: string }>(clientUrl, "maintenance/status")).leader);
-          const { id } = observe(await (await fetchWithTimeout(`${clientUrl}/v2/members/leader`)).json()) as {
-            id?: string;
-          };
-          return id;
+        this.running.map(async (member) => {
+          const { leader } = await callGateway<{ leader?: string }>(member, "maintenance/status");
+          return toHexId(leader);
         }),
       );
       const [first] = observe(named);
@@ -135,7 +121,23 @@ export class Cluster {
     });
   }
 
-  /** Starts a member again, on its data. */
+  async makeLeader(member: ClusterMember): Promise<void> {
+    const leader = await this.leader();
+    if (leader === member) return;
+    await callGateway(leader, "maintenance/transfer-leadership", { targetID: toDecimalId(member.id) });
+    await eventually(
+      `${member.name} leads`,
+      async () => observe((await this.leader()).name) === member.name || undefined,
+    );
+  }
+
+  /** Waits until every member has this cluster version, and this storage version if it reports one. */
+  async waitForVersion(minor: string): Promise<void> {
+    const pattern = `"etcdcluster":"${minor}.0"(,"storage":"${minor}.0")?}`;
+    for (const { peerUrl } of this.#members) await waitForBody(`${peerUrl}/version`, pattern);
+  }
+
+  /** Kills a member, and starts it again on its data. */
   async restart(member: ClusterMember): Promise<void> {
     await member.program.stop("SIGKILL");
     const { program } = await this.#start(member, []);
@@ -144,10 +146,18 @@ export class Cluster {
     await this.afterRestart?.();
   }
 
+  /** Shuts a member down, and starts this program on its data, which is exported first if etcd takes over from quorate. */
+  async restartAs(member: ClusterMember, kind: EtcdBinaries): Promise<void> {
+    await member.program.stop();
+    if (kind.command === undefined && !existsSync(join(member.dataDir, "member/snap/db")))
+      await this.#lab.ok(member.kind.etcd, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
+    member.kind = kind;
+    await this.restart(member);
+  }
+
   /**
    * Removes a member, and returns its exit code once the others have a leader.
-   * @param dismiss Sends the removal. The default uses another member's v2 API, and needs
-   * `--strict-reconfig-check=false`.
+   * @param dismiss Sends the removal. The default asks another member, and needs `--strict-reconfig-check=false`.
    */
   async remove(
     member: ClusterMember,
@@ -162,38 +172,26 @@ export class Cluster {
 
   /**
    * Adds a member and starts it without data.
-   * @param announce Sends the addition. The default adds a voter through the v2 API.
+   * @param announce Sends the addition. The default adds a voter.
    */
   async add(
     kind: EtcdBinaries,
-    announce = (peerUrl: string): Promise<unknown> => this.#announce(peerUrl),
+    announce = (peerUrl: string): Promise<unknown> => this.#changeMembers("add", { peerURLs: [peerUrl] }),
   ): Promise<ClusterMember> {
-    const allocation = await this.#allocateMember(kind);
-    await announce(allocation.peerUrl);
-    // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
-    for (const peer of this.running)
-      await eventually(`${peer.name} lists ${allocation.name}`, async () => {
-        const listed = observe(
-          await (await fetchWithTimeout(`http://127.0.0.1:${peer.listenPeerPort}/members`)).text(),
-        );
-        return listed.includes(`"${allocation.peerUrl}"`) || undefined;
-      });
-    const all = formatInitialCluster([...this.#members, allocation]);
-    const member = await this.#start(allocation, [
-      "--initial-cluster",
-      all,
-      "--initial-cluster-state",
-      "existing",
-    ]);
+    const member = await this.#startNewcomer(kind, announce);
     this.#members = [...this.#members, member];
-    await member.program.waitForOutput(READY);
-    await this.#learnIds();
     return member;
   }
 
-  /** Deletes the data of a stopped member. */
-  wipe({ dataDir }: ClusterMember): void {
-    rmSync(dataDir, { recursive: true });
+  /** Adds a learner, and promotes it once it has caught up. */
+  async addAndPromote(kind: EtcdBinaries): Promise<void> {
+    const member = await this.#startNewcomer(kind, (peerUrl) =>
+      this.#changeMembers("add", { peerURLs: [peerUrl], isLearner: true }),
+    );
+    await retryUntilAccepted(NOT_IN_SYNC_YET, () =>
+      this.#changeMembers("promote", { ID: toDecimalId(member.id) }),
+    );
+    this.#members = [...this.#members, member];
   }
 
   /** Writes through a member, once. After the loss of a member, wait for `leader` first. */
@@ -252,16 +250,18 @@ export class Cluster {
     return first.text;
   }
 
-  async #allocateMember(kind: EtcdBinaries, disk?: SmallDisk): Promise<Omit<ClusterMember, "program">> {
+  async #allocateMember(kind: EtcdBinaries, disk?: SmallDisk): Promise<Allocation> {
     const name = `${kind.version.replaceAll(".", "-")}-${++this.#numbers}`;
+    const { scheme = "http" } = this.#options;
     const clientPort = await getFreePort();
     const listenPeerPort = await getFreePort();
     const peerPort = await this.links.advertise(name, listenPeerPort);
     return {
       name,
       kind,
-      clientUrl: `http://127.0.0.1:${clientPort}`,
-      peerUrl: `http://127.0.0.1:${peerPort}`,
+      scheme,
+      clientUrl: `${scheme}://127.0.0.1:${clientPort}`,
+      peerUrl: `${scheme}://127.0.0.1:${peerPort}`,
       clientPort,
       peerPort,
       listenPeerPort,
@@ -272,47 +272,62 @@ export class Cluster {
     };
   }
 
-  async #start(
-    allocation: Omit<ClusterMember, "program">,
-    bootstrap: readonly string[],
-  ): Promise<ClusterMember> {
+  async #start(allocation: Allocation, bootstrap: readonly string[]): Promise<ClusterMember> {
     const { flags: given = STEADY } = this.#options;
-    const flags = [...bootstrap, ...(typeof given === "function" ? given(allocation.kind) : given)];
+    const flags = [
+      ...bootstrap,
+      ...(typeof given === "function" ? given(allocation.kind, allocation) : given),
+    ];
     const { program } = await startMember(this.#lab, allocation.kind, { ...allocation, flags });
     return { ...allocation, program };
   }
 
+  async #startNewcomer(
+    kind: EtcdBinaries,
+    announce: (peerUrl: string) => Promise<unknown>,
+  ): Promise<ClusterMember> {
+    const allocation = await this.#allocateMember(kind);
+    await announce(allocation.peerUrl);
+    // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
+    for (const { peerUrl } of this.running)
+      await waitForBody(`${peerUrl}/members`, `"${allocation.peerUrl}"`);
+    const all = formatInitialCluster([...this.#members, allocation]);
+    const member = await this.#start(allocation, [
+      `--initial-cluster=${all}`,
+      "--initial-cluster-state=existing",
+    ]);
+    await member.program.waitForOutput(READY);
+    await this.#learnId(member);
+    return member;
+  }
+
+  /** Asks the leader, because with auth enabled, an etcd leader rejects a promotion that another member forwards. */
+  async #changeMembers(action: "add" | "promote", body: object): Promise<void> {
+    await callGateway(await this.leader(), `cluster/member/${action}`, body);
+  }
+
+  /** Asks another member, because the removed one may exit before it responds. */
   async #dismiss(member: ClusterMember): Promise<void> {
     const by = this.running.find((other) => other !== member);
-    await expectStatus(
-      fetchWithTimeout(`${by?.clientUrl}/v2/members/${member.id}`, { method: "DELETE" }),
-      204,
-    );
+    assert(by !== undefined, `only ${member.name} runs`);
+    await callGateway(by, "cluster/member/remove", { ID: toDecimalId(member.id) });
   }
 
-  async #announce(peerUrl: string): Promise<void> {
-    const [by] = this.running;
-    const body = JSON.stringify({ peerURLs: [peerUrl] });
-    const headers = { "Content-Type": "application/json" };
-    await expectStatus(
-      fetchWithTimeout(`${by?.clientUrl}/v2/members`, { method: "POST", headers, body }),
-      201,
-    );
+  /** Reads the ID as text, because JSON.parse would round it. */
+  async #learnId(member: ClusterMember): Promise<void> {
+    const { name, peerUrl } = member;
+    const [, id] = await waitForBody(`${peerUrl}/members`, `"id":(\\d+),"peerURLs":\\["${peerUrl}"`);
+    member.id = toHexId(id);
+    this.links.registerId(name, member.id);
   }
+}
 
-  async #learnIds(): Promise<void> {
-    const [first] = this.running;
-    // The queried member may be the last to learn of a new one.
-    await eventually("all members are listed", async () => {
-      for (const { id, peerURLs } of first === undefined ? [] : observe(await listMembersAt(first))) {
-        const member = this.#members.find(({ peerUrl }) => peerURLs.includes(peerUrl));
-        if (member === undefined) continue;
-        member.id = id;
-        this.links.registerId(member.name, id);
-      }
-      return this.#members.every(({ id }) => id !== "") || undefined;
-    });
-  }
+/** Waits until the body of a URL matches. */
+export function waitForBody(url: string, pattern: string): Promise<RegExpExecArray> {
+  return eventually(`${url} matches ${pattern}`, async () => {
+    const text = observe(await (await fetchWithTimeout(url)).text());
+    return new RegExp(pattern).exec(text) ?? undefined;
+  });
 }
 
 async function expectStatus(sent: Promise<Response>, wanted: number): Promise<void> {
@@ -321,11 +336,11 @@ async function expectStatus(sent: Promise<Response>, wanted: number): Promise<vo
   if (response.status !== wanted) throw new Error(`answered with ${response.status}: ${text}`);
 }
 
-function fetchWithTimeout(url: string, options: RequestInit = {}): Promise<Response> {
-  return fetch(url, { ...options, signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
+function fetchWithTimeout(url: string): Promise<Response> {
+  return fetch(url, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
 }
 
-function formatInitialCluster(members: readonly Omit<ClusterMember, "program">[]): string {
+function formatInitialCluster(members: readonly Allocation[]): string {
   return members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
 }
 

@@ -120,7 +120,6 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
 
   const gone = await cluster.add(newer);
   await cluster.remove(gone);
-  const list = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   expect(
     await runDoctor(
       lab,
@@ -129,7 +128,7 @@ test("doctor finds clock skew, a removed member and an unstarted member in a mix
         gone.dataDir,
         `http://127.0.0.1:${await getFreePort()}`,
         "--initial-cluster",
-        list,
+        cluster.initialCluster,
       ),
     ),
   ).toEqual({ member_removed: containing(gone.id) });

@@ -22,11 +22,11 @@ test("an etcd cluster is replaced member by member with quorate nodes under load
   const cluster = await Cluster.found(lab, [theirs, theirs, theirs], { flags: getLoadFlags });
   await runV3Faults(cluster, { seed: 1, clients: 3 }, async () => {
     for (const leaving of cluster.members) {
-      await replace(lab, cluster, leaving, ours);
-      if (cluster.filterByKind(theirs).length > 0) await runMixedScenario(lab, cluster, [ours, theirs]);
+      await replace(cluster, leaving, ours);
+      if (cluster.filterByKind(theirs).length > 0) await runMixedScenario(cluster, [ours, theirs]);
     }
     expect(cluster.members.map(({ kind }) => kind)).toEqual([ours, ours, ours]);
-    for (const leaving of cluster.members) await replace(lab, cluster, leaving, theirs);
+    for (const leaving of cluster.members) await replace(cluster, leaving, theirs);
   });
   for (const member of cluster.members) await cluster.put(member, `/last/${member.name}`, "last-word");
   expect(await cluster.waitForSameTree()).toContain("last-word");

@@ -2,16 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ETCDS, type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
+import { ETCDS, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import {
-  etcdctl,
-  type Member,
-  startAgain,
-  startMember,
-  waitUntilHealthy,
-  waitUntilReady,
-} from "#test/support/lab/etcd.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { etcdctl, startMember, waitUntilHealthy, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -36,24 +30,6 @@ async function startProxy(lab: Lab, name: string, flags: readonly string[]): Pro
   return { program, url, dataDir };
 }
 
-interface Cluster {
-  readonly members: readonly Member[];
-  /** The flags with which a member or proxy finds the cluster. */
-  readonly flags: readonly string[];
-}
-
-async function startCluster(lab: Lab, etcd: EtcdBinaries): Promise<Cluster> {
-  const names = ["m1", "m2", "m3"];
-  const ports = await Promise.all(names.map(async () => getFreePort()));
-  const all = names.map((name, at) => `${name}=http://127.0.0.1:${ports[at]}`).join(",");
-  const flags = ["--initial-cluster", all];
-  const members = await Promise.all(
-    names.map(async (name, at) => startMember(lab, etcd, { name, peerPort: ports[at] ?? 0, flags })),
-  );
-  await waitUntilReady(members);
-  return { members, flags };
-}
-
 async function v2(url: string, path: string, init?: RequestInit): Promise<{ status: number; text: string }> {
   const response = await fetch(`${url}${path}`, init);
   return { status: response.status, text: await response.text() };
@@ -62,7 +38,9 @@ async function v2(url: string, path: string, init?: RequestInit): Promise<{ stat
 describe.each(ETCDS)("%s", (_name, found) => {
   test("serves v2 and v3 through the proxy while members die and come back", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const { members, flags } = await startCluster(lab, etcd);
+    const cluster = await Cluster.found(lab, [etcd, etcd, etcd], { flags: [] });
+    const { members } = cluster;
+    const flags = ["--initial-cluster", cluster.initialCluster];
     const quick = ["--proxy-failure-wait", "500", "--proxy-refresh-interval", "500"];
     const proxy = await startProxy(lab, "p1", ["--proxy", "on", ...quick, ...flags]);
     const ctl = async (api: "2" | "3", ...args: string[]): Promise<string> =>
@@ -100,8 +78,7 @@ describe.each(ETCDS)("%s", (_name, found) => {
     expect((await v2(proxy.url, "/metrics")).text).toMatch(
       /etcd_proxy_dropped_total\{method="GET",proxying_error="zero_endpoints"\} [1-9]/,
     );
-    const back = await Promise.all(members.map(async (member) => startAgain(lab, etcd, member, { flags })));
-    await waitUntilReady(back);
+    await Promise.all(members.map((member) => cluster.restart(member)));
     await expect.poll(async () => (await v2(proxy.url, "/v2/keys/a?quorum=true")).status).toBe(200);
     expect(await ctl("3", "get", "b", "--print-value-only")).toBe("two");
 

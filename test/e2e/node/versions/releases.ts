@@ -1,4 +1,4 @@
-/** The programs for the tests in this folder. The tests take minutes, so all of them need `ETCD_36` or `ETCD_37`. */
+/** The programs for the tests in this folder. */
 import type { TestContext } from "vitest";
 import {
   type EtcdBinaries,
@@ -6,6 +6,7 @@ import {
   etcd35,
   etcd36,
   etcd37,
+  nothing,
   previousNode,
   quorateNode,
   requireFound,
@@ -22,8 +23,6 @@ const RELEASES = {
   previous: previousNode,
 };
 
-export const LONG = { timeout: 360_000 };
-
 type Name = MinorVersion | "quorate" | "previous";
 
 /** Returns a lab and the named programs, or skips the test. */
@@ -31,7 +30,7 @@ export function openReleases<const T extends readonly Name[]>(
   context: TestContext,
   ...names: T
 ): readonly [Lab, ...{ [K in keyof T]: EtcdBinaries }] {
-  const [lab] = openLab(context, etcd36.type === "found" ? etcd36 : etcd37);
+  const [lab] = openLab(context, nothing);
   const programs = names.map((name) => requireFound(context, RELEASES[name]));
   return [lab, ...(programs as { [K in keyof T]: EtcdBinaries })];
 }

@@ -2,18 +2,13 @@
 
 import { isQuorate } from "#test/e2e/node/v3/differential/batch-flags.ts";
 import { Server } from "#test/e2e/node/v3/differential/server.ts";
-import type { ClusterMember } from "#test/support/lab/cluster.ts";
-
-export interface MemberList {
-  readonly members: readonly Pick<ClusterMember, "clientUrl" | "kind">[];
-  afterRestart?: (() => Promise<void>) | undefined;
-}
+import type { Cluster } from "#test/support/lab/cluster.ts";
 
 export class Members {
-  readonly #cluster: MemberList;
+  readonly #cluster: Cluster;
   readonly #servers = new Map<string, Server>();
 
-  constructor(cluster: MemberList) {
+  constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 

@@ -5,50 +5,26 @@
 
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import type { Cluster, ClusterMember } from "#test/support/lab/cluster.ts";
-import { etcdctl, NOT_IN_SYNC_YET } from "#test/support/lab/etcd.ts";
-import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
-import type { Lab } from "#test/support/lab/lab.ts";
-import { ROOT } from "#test/support/linearizability/v3/grants.ts";
 import { getCatchUpEntries, SNAPSHOT_COUNT } from "./flags.ts";
 
 /** Matches the log line of every kind of member. */
 export const APPLIED_SNAPSHOT = /applied snapshot|finished applying incoming snapshot/;
 const SENT_SNAPSHOT = /(?:sending|start to send) database snapshot/;
 
-export async function runMixedScenario(
-  lab: Lab,
-  cluster: Cluster,
-  kinds: readonly EtcdBinaries[],
-): Promise<void> {
+export async function runMixedScenario(cluster: Cluster, kinds: readonly EtcdBinaries[]): Promise<void> {
   for (const leading of kinds)
     for (const lagging of kinds.filter((kind) => kind !== leading)) {
       await restartSnapshotSenders(cluster, leading);
-      const leader = await makeLeader(lab, cluster, leading);
+      const leader = await makeKindLead(cluster, leading);
       await makeMemberLag(cluster, findMember(cluster, lagging, leader), leading);
     }
   await Promise.all(cluster.members.map(async (member) => cluster.restart(member)));
 }
 
-/**
- * Adds a learner, promotes it once it has caught up, and removes the old member. This uses the v3 API, because the v2
- * API cannot change members while v3 auth is enabled.
- */
-export async function replace(
-  lab: Lab,
-  cluster: Cluster,
-  leaving: ClusterMember,
-  by: EtcdBinaries,
-): Promise<void> {
-  const change = async (...args: readonly string[]): Promise<string> => {
-    // Use the leader directly. With auth enabled, an etcd leader rejects a user's request that another member forwards.
-    const { clientUrl } = await cluster.leader();
-    return etcdctl(lab, by, [clientUrl], "3", `--user=${ROOT}:${ROOT}`, "member", ...args);
-  };
-  const { id } = await cluster.add(by, (peerUrl) =>
-    change("add", "learner", "--learner", `--peer-urls=${peerUrl}`),
-  );
-  await retryUntilAccepted(NOT_IN_SYNC_YET, () => change("promote", id));
-  const code = await cluster.remove(leaving, () => change("remove", leaving.id));
+/** Adds a new member, and then removes the old one. */
+export async function replace(cluster: Cluster, leaving: ClusterMember, by: EtcdBinaries): Promise<void> {
+  await cluster.addAndPromote(by);
+  const code = await cluster.remove(leaving);
   if (code !== 0) throw new Error(`${leaving.name} was removed, and ended with ${code}`);
 }
 
@@ -71,14 +47,12 @@ async function restartSnapshotSenders(cluster: Cluster, kind: EtcdBinaries): Pro
 }
 
 /** Makes a member of this kind lead. */
-async function makeLeader(lab: Lab, cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
+export async function makeKindLead(cluster: Cluster, kind: EtcdBinaries): Promise<ClusterMember> {
   const leader = await cluster.leader();
   if (leader.kind === kind) return leader;
   const heir = findMember(cluster, kind);
-  await etcdctl(lab, leader.kind, [leader.clientUrl], "3", `--user=${ROOT}:${ROOT}`, "move-leader", heir.id);
-  return eventually(`${heir.name} leads`, async () =>
-    observe((await cluster.leader()).name) === heir.name ? heir : undefined,
-  );
+  await cluster.makeLeader(heir);
+  return heir;
 }
 
 function findMember(cluster: Cluster, kind: EtcdBinaries, but?: ClusterMember): ClusterMember {

@@ -5,6 +5,7 @@
 
 import { buildCall, formatMessage, type RpcCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import type { Server } from "#test/e2e/node/v3/differential/server.ts";
+import type { Cluster } from "#test/support/lab/cluster.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { FOLDERS } from "#test/support/linearizability/v3/calls.ts";
 import {
@@ -31,7 +32,7 @@ import { sendAs } from "./calls.ts";
 import { Client, History } from "./client.ts";
 import { Compactor } from "./compactor.ts";
 import { LEASED, LeaseHolder } from "./lease-holder.ts";
-import { type MemberList, Members } from "./members.ts";
+import { Members } from "./members.ts";
 import { Watcher } from "./watcher.ts";
 
 export interface FaultRun {
@@ -50,7 +51,7 @@ export const OPERATIONS_MIN = 100;
  * @throws Error if the history is impossible, or the members end up different.
  */
 export async function runV3Faults(
-  cluster: MemberList,
+  cluster: Cluster,
   run: FaultRun,
   disturb: () => Promise<unknown>,
 ): Promise<FaultReport> {
@@ -84,7 +85,7 @@ class Load {
   #watching: Promise<unknown> = Promise.resolve();
   readonly #end = new AbortController();
 
-  constructor(cluster: MemberList, { seed, clients }: FaultRun) {
+  constructor(cluster: Cluster, { seed, clients }: FaultRun) {
     const members = new Members(cluster);
     this.#hasEtcd = cluster.members.some(({ kind }) => kind.version !== "quorate");
     const createClient = (name: string, at: number): Client =>

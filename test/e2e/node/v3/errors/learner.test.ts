@@ -8,9 +8,9 @@ import {
   pinQuorateTo,
   requireBoth,
 } from "#test/support/lab/binaries.ts";
-import { etcdctl, type Member, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
+import { Cluster } from "#test/support/lab/cluster.ts";
+import { etcdctl, type Member, waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { getFreePort } from "#test/support/ports.ts";
 import { RawClient } from "./client.ts";
 
 const PUTS = 20;
@@ -19,23 +19,12 @@ async function startWithLearner(
   lab: Lab,
   server: EtcdBinaries,
 ): Promise<readonly [voter: Member, learner: Member]> {
-  const voter = await startSingleMember(lab, server, "v");
-  const peerPort = await getFreePort();
-  const peerUrl = `http://127.0.0.1:${peerPort}`;
-  await etcdctl(
-    lab,
-    server,
-    [voter.clientUrl],
-    "3",
-    "member",
-    "add",
-    "l",
-    "--learner",
-    `--peer-urls=${peerUrl}`,
+  const cluster = await Cluster.found(lab, [server], { flags: [] });
+  const voter = cluster.at(0);
+  await waitForClusterVersion(voter.clientUrl);
+  const learner = await cluster.add(server, (peerUrl) =>
+    etcdctl(lab, server, [voter.clientUrl], "3", "member", "add", "l", "--learner", `--peer-urls=${peerUrl}`),
   );
-  const flags = [`--initial-cluster=v=${voter.peerUrl},l=${peerUrl}`, "--initial-cluster-state=existing"];
-  const learner = await startMember(lab, server, { name: "l", peerPort, flags });
-  await learner.program.waitForOutput(READY);
   return [voter, learner];
 }
 
