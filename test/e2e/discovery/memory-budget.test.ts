@@ -3,9 +3,10 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { ETCDS, etcd35 } from "#test/support/lab/binaries.ts";
+import { etcd35 } from "#test/support/lab/binaries.ts";
 import { startMember, WAITING, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 
@@ -43,19 +44,22 @@ function listSockets({ pid }: Program): string[] {
   return files.match(/socket:\[\d+\]/g) ?? [];
 }
 
-test.for(ETCDS)("%s boots although its long poll is cut off to free memory", async ([, found], context) => {
-  const [lab, etcd] = openLab(context, found);
-  const service = await Quorate.start(lab, { flags: FLAGS });
-  const flags = [`--discovery=${(await createToken(service)).href}`];
-  const first = await startMember(lab, etcd, { name: "m1", flags });
-  await first.program.waitForOutput(WAITING);
-  await floodUntil(service, () => /error while waiting for|error #0/.test(first.program.output));
+test.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
+  "%s boots although its long poll is cut off to free memory",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const service = await Quorate.start(lab, { flags: FLAGS });
+    const flags = [`--discovery=${(await createToken(service)).href}`];
+    const first = await startMember(lab, etcd, { name: "m1", flags });
+    await first.program.waitForOutput(WAITING);
+    await floodUntil(service, () => /error while waiting for|error #0/.test(first.program.output));
 
-  const others = await Promise.all(["m2", "m3"].map((name) => startMember(lab, etcd, { name, flags })));
-  await Promise.all([flood(service), waitUntilReady([first, ...others])]);
-  const lines = service.program.output.split("\n").filter((line) => line.includes("is being limited"));
-  expect(lines).toEqual([expect.stringMatching(/127\.0\.0\.0\/24.*--memory-limit/)]);
-});
+    const others = await Promise.all(["m2", "m3"].map((name) => startMember(lab, etcd, { name, flags })));
+    await Promise.all([flood(service), waitUntilReady([first, ...others])]);
+    const lines = service.program.output.split("\n").filter((line) => line.includes("is being limited"));
+    expect(lines).toEqual([expect.stringMatching(/127\.0\.0\.0\/24.*--memory-limit/)]);
+  },
+);
 
 test("etcd's v3 client resumes a watch whose connection is closed to free memory", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);

@@ -6,10 +6,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
   type EtcdBinaries,
-  etcd34,
   etcd35,
-  etcd36,
-  etcd37,
   type Found,
   findProgram,
   QUORATE,
@@ -19,8 +16,9 @@ import {
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type Member, PATIENT, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
 
 const DOMAIN = "example.com";
 const ELSEWHERE = "elsewhere.test";
@@ -157,16 +155,16 @@ test("etcd 3.5 bootstraps from a token's own domain while advertising IP address
   expect(await checkAndListNames(lab, etcd, site, domain)).toEqual(NAMES);
 });
 
-test.for([
-  ["3.6", etcd36],
-  ["3.7", etcd37],
-] as const)("etcd %s and a quorate node bootstrap together from SRV records", async ([, found], context) => {
-  const [lab, [[etcd, first]]] = openLab(context, withNamespace(requireBoth(found, quorateNode)));
-  const site = await openSite(lab);
-  await createDnsToken(site, "http", `&domain=${DOMAIN}`);
-  await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
-  expect(await checkAndListNames(lab, first, site, DOMAIN)).toEqual(NAMES);
-});
+test.for(selectPrograms("etcd 3.7", "etcd 3.6", "etcd 3.5"))(
+  "%s and a quorate node bootstrap together from SRV records",
+  async ([, found], context) => {
+    const [lab, [[etcd, first]]] = openLab(context, withNamespace(requireBoth(found, quorateNode)));
+    const site = await openSite(lab);
+    await createDnsToken(site, "http", `&domain=${DOMAIN}`);
+    await startAll(lab, etcd, site, { first, domain: DOMAIN, flags: ["-discovery-srv", DOMAIN] });
+    expect(await checkAndListNames(lab, first, site, DOMAIN)).toEqual(NAMES);
+  },
+);
 
 test.for(["node", "join"])(
   "quorate %s warns if the SRV records list two members, but not three",
@@ -197,23 +195,6 @@ test.for(["node", "join"])(
     }
   },
 );
-
-test("etcd 3.4 cannot bootstrap from http SRV records, and exits with its own error", async (context) => {
-  const [lab, [etcd]] = openLab(context, withNamespace(etcd34));
-  const site = await openSite(lab);
-  await createDnsToken(site, "http", `&domain=${DOMAIN}`);
-  const [node] = NODES;
-  const member = await startMember(lab, etcd, {
-    name: node.name,
-    host: node.address,
-    place: site.place,
-    clientPort: CLIENT_PORT,
-    peerPort: PEER_PORT,
-    flags: ["-discovery-srv", DOMAIN],
-  });
-  expect(await member.program.waitForExit()).toMatchObject({ code: 1 });
-  expect(member.program.output).toMatch(/error querying DNS SRV records for _etcd-server-ssl/);
-});
 
 test("with both http and https SRV records, etcd 3.5 merges them into one member, and quorate rejects them", async (context) => {
   const needed = requireBoth(requireBoth(etcd35, quorateNode), findProgram("dnsmasq"));
@@ -250,7 +231,7 @@ test("with both http and https SRV records, etcd 3.5 merges them into one member
   expect(ours.output).toContain(`both _etcd-server-ssl and _etcd-server have records for ${DOMAIN}`);
 });
 
-describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(selectPrograms("etcd 3.4", "etcd 3.5"))("%s", (_name, found) => {
   test.for(["names", "addresses"])("boots from https SRV, advertising %s", async (advertised, context) => {
     const [lab, [etcd]] = openLab(context, withNamespace(found));
     const site = await openSite(lab);

@@ -1,6 +1,6 @@
 /** Unmodified etcd bootstraps with a token. Three nodes become members, the fourth a proxy, and the fifth exits. */
 import { describe, expect, test } from "vitest";
-import { type EtcdBinaries, etcd34, requireBoth } from "#test/support/lab/binaries.ts";
+import { ETCDS, type EtcdBinaries, etcd34, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   checkPutAndGet,
   etcdctl,
@@ -14,9 +14,13 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { CLIENT_ETCDS, prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
+import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
-import { STORE } from "#test/support/test-store.ts";
+import { STORE, selectByStore } from "#test/support/test-store.ts";
+
+/** This is the service's main job, so both versions run. They differ in ways that the store never sees. */
+const CLIENT_ETCDS = selectByStore({ sqlite: ETCDS, etcd: selectPrograms("etcd 3.4", "etcd 3.5") });
 
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 
@@ -109,14 +113,17 @@ describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
 });
 
 // These tests do not use the service.
-describe.runIf(STORE === "sqlite").concurrent.each(CLIENT_ETCDS)("the harness itself, %s", (_name, found) => {
-  // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
-  test("bootstraps with a token stored in etcd 3.4", async (context) => {
-    const [lab, [etcd, backend]] = openLab(context, requireBoth(found, etcd34));
-    const keeper = await startSingleMember(lab, backend, "keeper");
-    const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
-    await expectClusterToForm(lab, etcd, discovery);
-    const kept = await etcdctl(lab, backend, [keeper.clientUrl], "2", "ls", "/discovery/my-cluster");
-    expect(kept.split("\n")).toHaveLength(3);
-  });
-});
+describe.runIf(STORE === "sqlite").concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))(
+  "the harness itself, %s",
+  (_name, found) => {
+    // The same scenario with the protocol's original backend. If this fails, the tests are wrong.
+    test("bootstraps with a token stored in etcd 3.4", async (context) => {
+      const [lab, [etcd, backend]] = openLab(context, requireBoth(found, etcd34));
+      const keeper = await startSingleMember(lab, backend, "keeper");
+      const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
+      await expectClusterToForm(lab, etcd, discovery);
+      const kept = await etcdctl(lab, backend, [keeper.clientUrl], "2", "ls", "/discovery/my-cluster");
+      expect(kept.split("\n")).toHaveLength(3);
+    });
+  },
+);

@@ -16,8 +16,9 @@ import {
 } from "#test/support/lab/etcd.ts";
 import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
@@ -60,7 +61,7 @@ async function waitForFailure({ program }: Member): Promise<string> {
 const ONE_MORE = /waiting for 1 more|"needed-peers":1\b/;
 const TWO_MORE = /waiting for 2 more|"needed-peers":2\b/;
 
-describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
   test("is rejected for a duplicate name, learns which member has it, and the cluster still forms", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const started = await startFirstMember(lab, etcd);

@@ -8,11 +8,12 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
 
 const SIGNALS = ["SIGTERM", "SIGKILL"] as const;
 
-describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
   test.for(SIGNALS)("bootstraps across restarts of the service with %s", async (signal, context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await Quorate.start(lab);

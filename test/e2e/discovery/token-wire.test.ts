@@ -13,7 +13,8 @@ import {
 } from "#test/support/lab/etcd.ts";
 import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { CLIENT_ETCDS, Quorate } from "#test/support/lab/quorate.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
+import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
@@ -29,7 +30,7 @@ async function createTokenBehindWire(
   return { token, wire, flags: ["-discovery", `${wire.url}${token}`] };
 }
 
-describe.concurrent.each(CLIENT_ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(selectPrograms("etcd 3.4", "etcd 3.5"))("%s", (_name, found) => {
   test("bootstraps through --discovery-proxy", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);

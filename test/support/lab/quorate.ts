@@ -2,20 +2,14 @@
 import { join } from "node:path";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { getFreePort } from "../ports.ts";
-import { getStoreFlags, selectByStore } from "../test-store.ts";
-import { ETCDS, QUORATE } from "./binaries.ts";
+import { getStoreFlags } from "../test-store.ts";
+import { QUORATE } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
 import type { Lab, Place } from "./lab.ts";
 import type { Program } from "./program.ts";
 
 const SERVING = /ready to serve discovery requests/;
-
-/**
- * The etcd versions that register with the service. They differ in ways that the store never sees, so only the SQLite
- * run uses all of them.
- */
-export const CLIENT_ETCDS = selectByStore({ sqlite: ETCDS, etcd: ETCDS.slice(0, 1) });
 
 export interface QuorateOptions {
   /** Another version of quorate. */

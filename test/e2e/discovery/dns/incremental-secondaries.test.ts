@@ -1,8 +1,9 @@
 /** Real BIND and Knot follow a changing zone by IXFR, and always end up with the zone that the service has. */
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { bind, DOMAIN, knot, splitPort, TOKENS } from "./secondary-servers.ts";
@@ -50,11 +51,12 @@ async function changeZones(service: Quorate, round: number, settle: () => Promis
 const listTypes = (service: Quorate): Set<string> =>
   new Set(service.program.output.match(/(?<="type":")[ai]xfr/g));
 
-describe.each([knot, bind])("$program", (kind) => {
-  const needed = requireBoth(findProgram(kind.program), requireBoth(etcd35, findProgram("dig")));
+const TOOLS = requireBoth(etcd35, findProgram("dig"));
 
-  test("follows by IXFR across a crash, and gets the whole zone after a change of flags", async (context) => {
-    const [lab, [binary]] = openLab(context, needed);
+test.for(selectRows([bind], [knot]))(
+  "$program follows by IXFR across a crash, and gets the whole zone after a change of flags",
+  async (kind, context) => {
+    const [lab, [binary]] = openLab(context, requireBoth(findProgram(kind.program), TOOLS));
     const port = await getFreePort();
     const flags = [`--dns-secondary=127.0.0.1:${port}`, `--dns-allow-domain=${DOMAIN}`];
     const service = await Quorate.start(lab, { flags });
@@ -72,10 +74,13 @@ describe.each([knot, bind])("$program", (kind) => {
     await service.restart("SIGTERM");
     await settle();
     expect((await readZones(lab, `127.0.0.1:${port}`)).join()).toContain("0 0 4001");
-  });
+  },
+);
 
-  test("follows by IXFR from alternating front ends, and gets the whole zone after a compaction", async (context) => {
-    const [lab, [binary, [etcd]]] = openLab(context, needed);
+test.for(selectRows([knot], [bind]))(
+  "$program follows by IXFR from alternating front ends, and gets the whole zone after a compaction",
+  async (kind, context) => {
+    const [lab, [binary, [etcd]]] = openLab(context, requireBoth(findProgram(kind.program), TOOLS));
     const store = await startMember(lab, etcd, { name: "store", flags: [] });
     await store.program.waitForOutput(READY);
     const port = await getFreePort();
@@ -111,5 +116,5 @@ describe.each([knot, bind])("$program", (kind) => {
       await ctl("compact", revision);
     });
     expect(listTypes(primary)).toContain("axfr");
-  });
-});
+  },
+);

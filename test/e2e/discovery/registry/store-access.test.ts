@@ -6,26 +6,22 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import {
-  ETCDS,
-  type EtcdBinaries,
-  etcd35,
-  etcd36,
-  etcd37,
-  findProgram,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
-const STORES = [...ETCDS, ["etcd 3.6", etcd36], ["etcd 3.7", etcd37], ["quorate node", quorateNode]] as const;
+/** The node has its own implementation of users and locks, so it is another story. */
+const STORES = [
+  ...selectPrograms("etcd 3.6", "etcd 3.5", "etcd 3.4", "etcd 3.7"),
+  ...selectPrograms("quorate node"),
+];
 
 async function startSecured(lab: Lab, etcd: EtcdBinaries) {
   const authority = await makeAuthority(lab);
