@@ -12,19 +12,12 @@ import { readJoinUrl } from "#client/signed/join-url.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import {
-  ETCDS,
-  etcd34,
-  etcd37,
-  findProgram,
-  QUORATE,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { etcd34, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -72,7 +65,7 @@ function startReporter(lab: Lab, joinUrl: string, clientUrl: string) {
   return { logs, memory };
 }
 
-test.concurrent.for([...ETCDS, ["etcd 3.7", etcd37], ["quorate node", quorateNode]] as const)(
+test.concurrent.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4", "quorate node"))(
   "%s shows its members to a user without any role, but not without a quorum",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);

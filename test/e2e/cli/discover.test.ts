@@ -4,14 +4,7 @@
  */
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import {
-  ETCDS,
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  QUORATE,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd34, etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   checkPutAndGet,
   listMemberNames,
@@ -23,6 +16,7 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -87,7 +81,7 @@ test("the command in the help does not start etcd if quorate discover fails", as
   });
 });
 
-describe.concurrent.each(ETCDS)("%s", (_name, found) => {
+describe.concurrent.each(selectPrograms("etcd 3.4", "etcd 3.5"))("%s", (_name, found) => {
   test("bootstraps with quorate discover, in every output format", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const service = await sharedService(lab);

@@ -23,6 +23,7 @@ import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab, type Place, type StartOptions } from "#test/support/lab/lab.ts";
 import { ADMIN_PATH, probeMachines } from "#test/support/lab/machine.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -115,13 +116,21 @@ function describeFiles(folder: string): readonly unknown[] {
   return [".", ...readdirSync(folder)].map((name) => [name, statSync(join(folder, name)).ctimeMs]);
 }
 
-test.for([
-  ["etcd 3.5", "three nodes", requireBoth(etcd35, quorateNode), 3],
-  ["a node", "three members of etcd 3.5", requireBoth(quorateNode, etcd35), 3],
-  ["etcd 3.4", "etcd 3.4", requireBoth(etcd34, etcd34), 1],
-  ["etcd 3.7", "a node", requireBoth(etcd37, quorateNode), 1],
-  ["etcd 3.7", "two members of etcd 3.7", requireBoth(etcd37, etcd37), 2],
-] as const)(
+const DRILLS = selectRows<
+  readonly [from: string, to: string, needs: Found<readonly [EtcdBinaries, EtcdBinaries]>, size: number]
+>(
+  [
+    ["etcd 3.5", "three nodes", requireBoth(etcd35, quorateNode), 3],
+    ["a node", "three members of etcd 3.5", requireBoth(quorateNode, etcd35), 3],
+    ["etcd 3.7", "two members of etcd 3.7", requireBoth(etcd37, etcd37), 2],
+  ],
+  [
+    ["etcd 3.4", "etcd 3.4", requireBoth(etcd34, etcd34), 1],
+    ["etcd 3.7", "a node", requireBoth(etcd37, quorateNode), 1],
+  ],
+);
+
+test.for(DRILLS)(
   "a backup of %s with users, a lease and NOSPACE opens in %s, and nothing reaches production",
   async ([, , needs, size], context) => {
     const { lab, options, program, temporary } = await openDrill(context, needs);

@@ -11,18 +11,10 @@ import {
 import { join, relative } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import {
-  etcd34,
-  etcd35,
-  etcd36,
-  etcd37,
-  type Found,
-  findProgram,
-  QUORATE,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { etcd35, type Found, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { HERE, type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 import { extractCommands, SIGNED_HEADING, TERMINAL_PAGE } from "#test/support/lab/typed.ts";
@@ -183,13 +175,8 @@ test("one key destroys a machine, a blank one replaces it, and the cluster resum
   expect(existsSync(join(lab.dir, "quorate-up"))).toBe(false);
 });
 
-test.for([
-  ["3.4", etcd34],
-  ["3.5", etcd35],
-  ["3.6", etcd36],
-  ["3.7", etcd37],
-] as const)(
-  "a script destroys the leader of etcd %s with users enabled, and etcdctl needs no flag",
+test.for(selectPrograms("etcd 3.6", "etcd 3.5", "etcd 3.4", "etcd 3.7"))(
+  "a script destroys the leader of %s with users enabled, and etcdctl needs no flag",
   async ([, found], context) => {
     const [lab, { etcd, etcdctl }] = openLab(context, found);
     const place = await logIn(context, lab);

@@ -2,13 +2,15 @@
 import { join } from "node:path";
 import { test } from "vitest";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
 import { LOSSES } from "#test/support/power-cuts/expect-durable.ts";
 import { SQLITE } from "#test/unit/discovery/support/crashable-store.ts";
 import { RegistryHistory } from "#test/unit/discovery/support/registry-history.ts";
 import { openExt4Disk } from "./ext4-disk.ts";
 
-describeDurableFiles(openExt4Disk, ["data/member/wal", "log/wal"]);
+// test/unit/power-cuts.slow.test.ts runs the same tests with a separate log.
+describeDurableFiles(openExt4Disk, selectRows(["data/member/wal"], ["log/wal"]));
 
 test.for(LOSSES)(
   "the registry has every acknowledged change after a power cut that loses unsynced %s, from its first start to its shutdown",

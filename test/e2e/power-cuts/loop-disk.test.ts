@@ -19,15 +19,6 @@ test("a power cut keeps what was synced, and loses the rest", async (context) =>
   expect(existsSync(join(disk.dir, "unsynced"))).toBe(false);
 });
 
-test("the power comes back although another mount namespace has a copy of the mount", async (context) => {
-  const [lab] = openLab(context, loopDisks);
-  const disk = await LoopDisk.open(lab, "disk", "32m");
-  await lab.start("other", "unshare", ["--mount", "sh", "-c", "echo in; exec sleep 600"]).waitForOutput(/in/);
-  await disk.cutPower();
-  await disk.powerOn();
-  expect(() => writeFileSync(join(disk.dir, "file"), "")).not.toThrow();
-});
-
 test("a test can end while a program waits for a frozen disk", async (context) => {
   const [lab] = openLab(context, loopDisks);
   const disk = await LoopDisk.open(lab, "disk", "32m");

@@ -6,10 +6,11 @@ import { isRunning, listDescendants, signalProcess } from "#agent/member/process
 import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
 import { awaitBackup, toTimeFlag } from "#test/e2e/agent/await-backup.ts";
 import { awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -145,10 +146,7 @@ test("the service loses no acknowledged token or registration in a power cut", a
   await start();
 });
 
-test.for([
-  ["etcd", etcd35],
-  ["the node", quorateNode],
-] as const)(
+test.for(selectPrograms("etcd 3.5", "quorate node"))(
   "an agent with %s keeps its cluster, its backup and the result of a restore through power cuts",
   async ([, program], context) => {
     const [lab, [kind]] = openLab(context, requireBoth(program, loopDisks));

@@ -1,10 +1,11 @@
 /** `quorate ctl` and `quorate doctor` against the proxy that an extra etcd becomes. */
 import { expect, test } from "vitest";
-import { ETCDS, QUORATE } from "#test/support/lab/binaries.ts";
+import { QUORATE } from "#test/support/lab/binaries.ts";
 import { PROXY_READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
-test.for(ETCDS)(
+test.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
   "ctl and doctor recognise the v2 proxy of %s, and name its member",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
