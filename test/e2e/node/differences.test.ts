@@ -6,14 +6,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import {
-  ETCDS,
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd34, etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import {
   type Member,
@@ -26,6 +19,7 @@ import {
 } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { type Message, RawClient } from "./v3/errors/client.ts";
@@ -224,7 +218,7 @@ test("a token of size 0 crashes etcd; a node reports it, and the service refuses
   await expect(service.createCustomToken("none", 0)).rejects.toThrow("size");
 });
 
-describe.each(ETCDS)("%s", (_name, found) => {
+describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
   test("cannot restart as a proxy after finding the cluster full; a quorate node can", async (context) => {
     const [lab, [etcd, quorate]] = openLab(context, requireBoth(found, quorateNode));
     const service = await Quorate.start(lab);

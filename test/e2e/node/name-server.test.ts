@@ -19,6 +19,7 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
@@ -61,7 +62,7 @@ async function peerTls(lab: Lab, ...names: readonly string[]): Promise<readonly 
   return [...files, "--peer-client-cert-auth"];
 }
 
-test.concurrent.for(["http", "https"] as const)(
+test.concurrent.for(selectRows(["https"], ["http"]))(
   "etcd 3.4, etcd 3.5 and a node form one cluster from %s records, and restart without the name server",
   async (scheme, context) => {
     const [lab, [[older, newer], node]] = openLab(context, ALL);

@@ -6,7 +6,6 @@ import { describe, expect, test } from "vitest";
 import {
   type EtcdBinaries,
   etcd34,
-  etcd35,
   type Found,
   quorateNode,
   requireBoth,
@@ -22,6 +21,7 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { prepareCustomToken, Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
@@ -102,19 +102,11 @@ async function bootstrapWithToken(
 }
 
 describe("bootstrap with a discovery token forms a cluster of", () => {
-  test("three nodes through quorate serve", async (context) => {
-    const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
-    const service = await sharedService(lab);
-    const discovery = await service.newToken("size=3");
-    expect(await bootstrapWithToken(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
-    expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
-  });
-
-  test("three nodes through the v2 keys of an etcd", async (context) => {
+  test("a node and two members of etcd through the v2 keys of an etcd", async (context) => {
     const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
     const keeper = await startSingleMember(lab, etcd, "keeper");
     const discovery = await prepareCustomToken(lab, keeper.clientUrl, "my-cluster", 3);
-    expect(await bootstrapWithToken(lab, etcd, discovery, [node, node, node], node)).toEqual(NAMES);
+    expect(await bootstrapWithToken(lab, etcd, discovery, [node, etcd, etcd], node)).toEqual(NAMES);
   });
 
   test("three real etcd members through the v2 keys of a node", async (context) => {
@@ -127,19 +119,19 @@ describe("bootstrap with a discovery token forms a cluster of", () => {
     expect(await checkAndListNames(lab, etcd, members)).toEqual(NAMES);
   });
 
-  const MIXED: readonly (readonly [name: string, found: Found<EtcdBinaries>])[] = [
-    ["etcd 3.4", etcd34],
-    ["etcd 3.5", etcd35],
-  ];
-  test.for(MIXED)("a node and two members of %s", async ([_name, found], context) => {
-    const [lab, [[etcd, theirs], node]] = openLab(
-      context,
-      requireBoth(requireBoth(etcd34, found), quorateNode),
-    );
-    const service = await sharedService(lab);
-    const discovery = await service.newToken("size=3");
-    expect(await bootstrapWithToken(lab, etcd, discovery, [node, theirs, theirs], node)).toEqual(NAMES);
-  });
+  test.for(selectPrograms("etcd 3.5", "etcd 3.4", "quorate node"))(
+    "a node and two members of %s through quorate serve",
+    async ([_name, found], context) => {
+      const [lab, [[etcd, theirs], node]] = openLab(
+        context,
+        requireBoth(requireBoth(etcd34, found), quorateNode),
+      );
+      const service = await sharedService(lab);
+      const discovery = await service.newToken("size=3");
+      expect(await bootstrapWithToken(lab, etcd, discovery, [node, theirs, theirs], node)).toEqual(NAMES);
+      expect(await service.status(discovery)).toMatchObject({ size: 3, missing: 0 });
+    },
+  );
 });
 
 describe("bootstrap with DNS SRV forms a cluster of", () => {
@@ -151,43 +143,50 @@ describe("bootstrap with DNS SRV forms a cluster of", () => {
   const withNamespace = <T>(found: Found<T>): Found<T> =>
     namespaces.type === "missing" ? namespaces : found;
 
-  test.for([
-    ["three nodes", [true, true, true]],
-    ["two nodes and an etcd 3.5", [true, false, true]],
-  ] as const)("%s", async ([_name, ours], context) => {
-    const [lab, [[etcd, theirs], node]] = openLab(
-      context,
-      withNamespace(requireBoth(requireBoth(etcd34, etcd35), quorateNode)),
-    );
-    const addresses = NODES.map(([, address]) => address);
-    const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
-    const dnsFlags = ["--dns-allow-domain", "example.com"];
-    const service = await Quorate.start(lab, { place, flags: dnsFlags, port: 8087, dns: "127.0.0.1:53" });
-    const listed = NODES.map(([name, address]) => `member=${name}=http://${address}:2380`).join("&");
-    await service.newToken(`size=3&${listed}&domain=example.com`);
-    const members = await Promise.all(
-      NODES.map(async ([name, host], at) => {
-        const advertised = `${name}.example.com`;
-        const flags = ["-discovery-srv", "example.com"];
-        const ports = { clientPort: 2379, peerPort: 2380 };
-        return startMember(lab, ours[at] ? node : theirs, { name, host, advertised, place, flags, ...ports });
-      }),
-    );
-    await waitUntilReady(members);
-    const ctl = async (...args: readonly string[]): Promise<string> =>
-      lab.ok(
-        etcd.etcdctl,
-        ["--discovery-srv", "example.com", "--insecure-discovery", ...PATIENT[2], ...args],
-        {
-          place,
-          env: { ETCDCTL_API: "2" },
-        },
+  test.for(selectPrograms("etcd 3.5", "quorate node"))(
+    "two nodes and a member of %s",
+    async ([_name, found], context) => {
+      const [lab, [[etcd, theirs], node]] = openLab(
+        context,
+        withNamespace(requireBoth(requireBoth(etcd34, found), quorateNode)),
       );
-    expect(await ctl("set", "/greeting", "hello")).toBe("hello");
-    expect(await ctl("get", "--quorum", "/greeting")).toBe("hello");
-    // etcdctl asks a random member, which may not have applied all names yet.
-    await expect
-      .poll(async () => parseNames(await ctl("member", "list")))
-      .toEqual(NODES.map(([name]) => name));
-  });
+      const addresses = NODES.map(([, address]) => address);
+      const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
+      const dnsFlags = ["--dns-allow-domain", "example.com"];
+      const service = await Quorate.start(lab, { place, flags: dnsFlags, port: 8087, dns: "127.0.0.1:53" });
+      const listed = NODES.map(([name, address]) => `member=${name}=http://${address}:2380`).join("&");
+      await service.newToken(`size=3&${listed}&domain=example.com`);
+      const members = await Promise.all(
+        NODES.map(async ([name, host], at) => {
+          const advertised = `${name}.example.com`;
+          const flags = ["-discovery-srv", "example.com"];
+          const ports = { clientPort: 2379, peerPort: 2380 };
+          return startMember(lab, at === 1 ? theirs : node, {
+            name,
+            host,
+            advertised,
+            place,
+            flags,
+            ...ports,
+          });
+        }),
+      );
+      await waitUntilReady(members);
+      const ctl = async (...args: readonly string[]): Promise<string> =>
+        lab.ok(
+          etcd.etcdctl,
+          ["--discovery-srv", "example.com", "--insecure-discovery", ...PATIENT[2], ...args],
+          {
+            place,
+            env: { ETCDCTL_API: "2" },
+          },
+        );
+      expect(await ctl("set", "/greeting", "hello")).toBe("hello");
+      expect(await ctl("get", "--quorum", "/greeting")).toBe("hello");
+      // etcdctl asks a random member, which may not have applied all names yet.
+      await expect
+        .poll(async () => parseNames(await ctl("member", "list")))
+        .toEqual(NODES.map(([name]) => name));
+    },
+  );
 });

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
-import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import {
   etcdctl,
   type Member,
@@ -13,6 +13,7 @@ import {
   waitUntilHealthy,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { RaftMember } from "#test/unit/node/peer/support/raft-member.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -67,85 +68,88 @@ async function takeLeadership(ours: RaftMember): Promise<void> {
   await ours.waitUntil("our leadership", () => ours.isLeader);
 }
 
-describe.concurrent.each(ETCDS)("our Raft core and transport in a cluster of %s", (_name, found) => {
-  test("open streams, acknowledge entries, vote and lead", async (context) => {
-    const [lab, etcd] = openLab(context, found);
-    const mixed = await startTwo(lab, etcd);
-    const [a, b] = mixed.etcds;
-    const ours = await startOurs(lab, mixed);
-    await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
-    await ours.waitUntil("connections to both", () =>
-      ours.members.every(({ id }) => id === ours.id || ours.transport.activeSince(id) !== undefined),
-    );
+describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))(
+  "our Raft core and transport in a cluster of %s",
+  (_name, found) => {
+    test("open streams, acknowledge entries, vote and lead", async (context) => {
+      const [lab, etcd] = openLab(context, found);
+      const mixed = await startTwo(lab, etcd);
+      const [a, b] = mixed.etcds;
+      const ours = await startOurs(lab, mixed);
+      await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
+      await ours.waitUntil("connections to both", () =>
+        ours.members.every(({ id }) => id === ours.id || ours.transport.activeSince(id) !== undefined),
+      );
 
-    await runEtcdctl(lab, etcd, a, "set", "/first", "through the streams");
-    await ours.waitUntil("the first entry", () => ours.hasApplied("through the streams"));
+      await runEtcdctl(lab, etcd, a, "set", "/first", "through the streams");
+      await ours.waitUntil("the first entry", () => ours.hasApplied("through the streams"));
 
-    // Without b, each entry needs our acknowledgement; without a leader, our vote.
-    await b.program.stop("SIGKILL");
-    await waitUntilHealthy([a]);
-    await runEtcdctl(lab, etcd, a, "set", "/second", "by our acknowledgement");
-    await ours.waitUntil("the second entry", () => ours.hasApplied("by our acknowledgement"));
-    await a.program.stop("SIGKILL");
-    ours.received.clear();
-    const again = await startAgain(lab, etcd, a, { flags: mixed.flags });
-    await again.program.waitForOutput(READY);
-    await runEtcdctl(lab, etcd, again, "set", "/third", "by our vote");
-    expect(ours.received).toContain(MessageType.vote);
+      // Without b, each entry needs our acknowledgement; without a leader, our vote.
+      await b.program.stop("SIGKILL");
+      await waitUntilHealthy([a]);
+      await runEtcdctl(lab, etcd, a, "set", "/second", "by our acknowledgement");
+      await ours.waitUntil("the second entry", () => ours.hasApplied("by our acknowledgement"));
+      await a.program.stop("SIGKILL");
+      ours.received.clear();
+      const again = await startAgain(lab, etcd, a, { flags: mixed.flags });
+      await again.program.waitForOutput(READY);
+      await runEtcdctl(lab, etcd, again, "set", "/third", "by our vote");
+      expect(ours.received).toContain(MessageType.vote);
 
-    await takeLeadership(ours);
-    await waitUntilHealthy([again]);
-    await runEtcdctl(lab, etcd, again, "set", "/fourth", "led by us");
-    await ours.waitUntil("the fourth entry", () => ours.hasApplied("led by us"));
-    expect(ours.received).toContain(MessageType.timeoutNow);
-    expect(ours.received).toContain(MessageType.prop);
-    expect(await runEtcdctl(lab, etcd, again, "get", "--quorum", "/fourth")).toBe("led by us");
+      await takeLeadership(ours);
+      await waitUntilHealthy([again]);
+      await runEtcdctl(lab, etcd, again, "set", "/fourth", "led by us");
+      await ours.waitUntil("the fourth entry", () => ours.hasApplied("led by us"));
+      expect(ours.received).toContain(MessageType.timeoutNow);
+      expect(ours.received).toContain(MessageType.prop);
+      expect(await runEtcdctl(lab, etcd, again, "get", "--quorum", "/fourth")).toBe("led by us");
 
-    // The other etcd catches up from our log.
-    const back = await startAgain(lab, etcd, b, { flags: mixed.flags });
-    await back.program.waitForOutput(READY);
-    expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/fourth")).toBe("led by us");
+      // The other etcd catches up from our log.
+      const back = await startAgain(lab, etcd, b, { flags: mixed.flags });
+      await back.program.waitForOutput(READY);
+      expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/fourth")).toBe("led by us");
 
-    const remote = await getMembers(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
-    expect(remote.members.map(({ id }) => id)).toEqual(ours.members.map(({ id }) => id));
-    const version = await getVersion(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
-    expect(version.server).toBe(etcd.version);
-    expect(ours.stats.getCounters(ours.getFounderId("b")).sentBytes).toBeGreaterThan(0);
-  });
-
-  test("receive a snapshot, send it to a wiped member, and learn of their removal", async (context) => {
-    const [lab, etcd] = openLab(context, found);
-    // The strict check would reject the removal for 5 s after b has started.
-    const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);
-    const [a, b] = mixed.etcds;
-    await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
-    for (let i = 0; i < 8; i += 1) await runEtcdctl(lab, etcd, a, "set", "/k", `${i}`);
-    await a.program.waitForOutput(/saved snapshot/);
-    await b.program.waitForOutput(/saved snapshot/);
-
-    const ours = await startOurs(lab, mixed, false);
-    await ours.waitUntil("the snapshot", () => ours.snapshot !== undefined);
-    expect(JSON.parse(Buffer.from(ours.snapshot?.data ?? []).toString("utf8"))).toHaveProperty("Root");
-    expect(ours.database.length).toBeGreaterThan(4_096);
-    await runEtcdctl(lab, etcd, a, "set", "/k", "after the snapshot");
-    await ours.waitUntil("the entry after it", () => ours.hasApplied("after the snapshot"));
-
-    // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
-    // remembered b's progress would send a commit index at which etcd panics.
-    await b.program.stop("SIGKILL");
-    rmSync(b.dataDir, { recursive: true });
-    await waitUntilHealthy([a]);
-    await runEtcdctl(lab, etcd, a, "set", "/k", "without b");
-    await ours.waitUntil("the entry without b", () => ours.hasApplied("without b"));
-    await takeLeadership(ours);
-    const back = await startAgain(lab, etcd, b, {
-      flags: [...mixed.flags, "--initial-cluster-state", "existing"],
+      const remote = await getMembers(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
+      expect(remote.members.map(({ id }) => id)).toEqual(ours.members.map(({ id }) => id));
+      const version = await getVersion(back.peerUrl, { tls: undefined, timeoutMs: 5_000 });
+      expect(version.server).toBe(etcd.version);
+      expect(ours.stats.getCounters(ours.getFounderId("b")).sentBytes).toBeGreaterThan(0);
     });
-    await back.program.waitForOutput(READY);
-    expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
-    expect(ours.stats.getCounters(ours.getFounderId("b")).snapshotSendSuccess).toBeGreaterThan(0);
 
-    await runEtcdctl(lab, etcd, back, "member", "remove", formatId(ours.id));
-    await ours.waitUntil("the news of its removal", () => ours.isRemovedSelf);
-  });
-});
+    test("receive a snapshot, send it to a wiped member, and learn of their removal", async (context) => {
+      const [lab, etcd] = openLab(context, found);
+      // The strict check would reject the removal for 5 s after b has started.
+      const mixed = await startTwo(lab, etcd, ["--snapshot-count", "5", "--strict-reconfig-check=false"]);
+      const [a, b] = mixed.etcds;
+      await Promise.all([a.program.waitForOutput(READY), b.program.waitForOutput(READY)]);
+      for (let i = 0; i < 8; i += 1) await runEtcdctl(lab, etcd, a, "set", "/k", `${i}`);
+      await a.program.waitForOutput(/saved snapshot/);
+      await b.program.waitForOutput(/saved snapshot/);
+
+      const ours = await startOurs(lab, mixed, false);
+      await ours.waitUntil("the snapshot", () => ours.snapshot !== undefined);
+      expect(JSON.parse(Buffer.from(ours.snapshot?.data ?? []).toString("utf8"))).toHaveProperty("Root");
+      expect(ours.database.length).toBeGreaterThan(4_096);
+      await runEtcdctl(lab, etcd, a, "set", "/k", "after the snapshot");
+      await ours.waitUntil("the entry after it", () => ours.hasApplied("after the snapshot"));
+
+      // Our log begins after the snapshot, so an empty member needs the snapshot. Stop b before we lead: a leader that
+      // remembered b's progress would send a commit index at which etcd panics.
+      await b.program.stop("SIGKILL");
+      rmSync(b.dataDir, { recursive: true });
+      await waitUntilHealthy([a]);
+      await runEtcdctl(lab, etcd, a, "set", "/k", "without b");
+      await ours.waitUntil("the entry without b", () => ours.hasApplied("without b"));
+      await takeLeadership(ours);
+      const back = await startAgain(lab, etcd, b, {
+        flags: [...mixed.flags, "--initial-cluster-state", "existing"],
+      });
+      await back.program.waitForOutput(READY);
+      expect(await runEtcdctl(lab, etcd, back, "get", "--quorum", "/k")).toBe("without b");
+      expect(ours.stats.getCounters(ours.getFounderId("b")).snapshotSendSuccess).toBeGreaterThan(0);
+
+      await runEtcdctl(lab, etcd, back, "member", "remove", formatId(ours.id));
+      await ours.waitUntil("the news of its removal", () => ours.isRemovedSelf);
+    });
+  },
+);

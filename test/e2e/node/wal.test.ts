@@ -12,9 +12,10 @@ import { createWal, openWal, readValidMarks } from "#etcd/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Entry } from "#raft/message.ts";
-import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, UNSHARE } from "#test/support/lab/namespace.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { request } from "#test/unit/wire/proto/support/requests.ts";
@@ -94,7 +95,7 @@ function rewriteDatabase(path: string): Buffer {
   }
 }
 
-describe.each(ETCDS)("%s", (_name, found) => {
+describe.each(selectPrograms("etcd 3.4", "etcd 3.5"))("%s", (_name, found) => {
   test("starts from a log, snapshot and database that quorate wrote, and quorate continues its log", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const killed = await startAndKillMember(lab, etcd);

@@ -20,7 +20,7 @@ import { startHostedCtl } from "./host.ts";
 const sharedCtl = shareAcrossTests(startHostedCtl);
 
 describe("etcdctl 3.5 against a quorate node", () => {
-  compareScripts(etcd35, []);
+  compareScripts(etcd35, scripts, []);
 });
 
 test.concurrent.for(scripts)("quorate ctl matches etcdctl on the script $name", async (script, context) => {

@@ -5,26 +5,23 @@
 import { expect, test } from "vitest";
 import { disturbCluster } from "#test/rigs/node-faults/faults.ts";
 import { runV2Faults } from "#test/rigs/node-faults/v2/run.ts";
-import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
 /** A low count makes members take and send snapshots during the test. */
 const FLAGS = ["--snapshot-count", "300"];
-const RUN = { seed: 1, seconds: 15, operationsMin: 1500, clients: 6, keys: 4 };
+const RUN = { seed: 2, seconds: 15, operationsMin: 1500, clients: 6, keys: 4 };
 
-test.concurrent("three quorate nodes stay linearizable under v2 load with kills, pauses and partitions", async (context) => {
-  const [lab, node] = openLab(context, quorateNode);
-  const cluster = await Cluster.found(lab, [node, node, node], { flags: FLAGS });
-  const { operations } = await runV2Faults(cluster, RUN, (signal) => disturbCluster(cluster, 1, signal));
-  expect(operations).toBeGreaterThan(1000);
-});
-
-test.concurrent("two quorate nodes and an etcd stay linearizable under v2 load with faults", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd34, quorateNode));
-  const cluster = await Cluster.found(lab, [node, node, etcd], { flags: FLAGS });
-  const { operations } = await runV2Faults(cluster, { ...RUN, seed: 2 }, (signal) =>
-    disturbCluster(cluster, 2, signal),
-  );
-  expect(operations).toBeGreaterThan(1000);
-});
+test.for(selectPrograms("etcd 3.4", "quorate node"))(
+  "two nodes and a member of %s stay linearizable under v2 load with kills, pauses and partitions",
+  async ([, found], context) => {
+    const [lab, [third, node]] = openLab(context, requireBoth(found, quorateNode));
+    const cluster = await Cluster.found(lab, [node, node, third], { flags: FLAGS });
+    const { operations } = await runV2Faults(cluster, RUN, (signal) =>
+      disturbCluster(cluster, RUN.seed, signal),
+    );
+    expect(operations).toBeGreaterThan(1000);
+  },
+);

@@ -4,38 +4,29 @@
  * soak -- --api v3` runs this for longer, and `v3-mixed.test.ts` covers replacing members.
  */
 import { expect, test } from "vitest";
-import { disturbCluster, type FaultReport } from "#test/rigs/node-faults/faults.ts";
+import { disturbCluster } from "#test/rigs/node-faults/faults.ts";
 import { createSeededFlags } from "#test/rigs/node-faults/v3/flags.ts";
 import { OPERATIONS_MIN, runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
-import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
 
 const SECONDS = 12;
 
-function runUnderFaults(cluster: Cluster, seed: number): Promise<FaultReport> {
-  const disturb = (): Promise<unknown> => disturbCluster(cluster, seed, AbortSignal.timeout(SECONDS * 1000));
-  return runV3Faults(cluster, { seed, clients: 6 }, disturb);
-}
-
-test.concurrent("three quorate nodes stay linearizable under v3 load with kills, pauses and partitions", async (context) => {
-  const [lab, node] = openLab(context, quorateNode);
-  const { operations } = await runUnderFaults(
-    await Cluster.found(lab, [node, node, node], { flags: createSeededFlags(1) }),
-    1,
-  );
-  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
-});
-
-test.concurrent("two quorate nodes and an etcd stay linearizable under v3 load with faults", async (context) => {
-  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
-  const { operations } = await runUnderFaults(
-    await Cluster.found(lab, [node, node, etcd], { flags: createSeededFlags(2) }),
-    2,
-  );
-  expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
-});
+test.concurrent.for(selectPrograms("quorate node", "etcd 3.5"))(
+  "two nodes and a member of %s stay linearizable under v3 load with kills, pauses and partitions",
+  async ([, found], context) => {
+    const [lab, [third, node]] = openLab(context, requireBoth(found, quorateNode));
+    const seed = 1;
+    const cluster = await Cluster.found(lab, [node, node, third], { flags: createSeededFlags(seed) });
+    const { operations } = await runV3Faults(cluster, { seed, clients: 6 }, () =>
+      disturbCluster(cluster, seed, AbortSignal.timeout(SECONDS * 1000)),
+    );
+    expect(operations).toBeGreaterThanOrEqual(OPERATIONS_MIN);
+  },
+);
 
 test.concurrent("a single node stays linearizable under v3 load while it is killed repeatedly", async (context) => {
   const [lab, node] = openLab(context, quorateNode);

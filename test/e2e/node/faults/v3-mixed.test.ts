@@ -11,19 +11,19 @@ import { runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 
-/** The scenario is long. */
-const TIMEOUT_MS = 360_000;
+/** The numbers of nodes at which each kind leads and sends a snapshot to the other. */
+const MIXTURES = selectRows<number>([1], [2]);
 
-test("an etcd cluster is replaced member by member with quorate nodes under load, and back", {
-  timeout: TIMEOUT_MS,
-}, async (context) => {
+test("an etcd cluster is replaced member by member with quorate nodes under load, and back", async (context) => {
   const [lab, [theirs, ours]] = openLab(context, requireBoth(etcd35, quorateNode));
   const cluster = await Cluster.found(lab, [theirs, theirs, theirs], { flags: getLoadFlags });
   await runV3Faults(cluster, { seed: 1, clients: 3 }, async () => {
     for (const leaving of cluster.members) {
       await replace(cluster, leaving, ours);
-      if (cluster.filterByKind(theirs).length > 0) await runMixedScenario(cluster, [ours, theirs]);
+      if (MIXTURES.includes(cluster.filterByKind(ours).length))
+        await runMixedScenario(cluster, [ours, theirs]);
     }
     expect(cluster.members.map(({ kind }) => kind)).toEqual([ours, ours, ours]);
     for (const leaving of cluster.members) await replace(cluster, leaving, theirs);

@@ -2,11 +2,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ETCDS, QUORATE } from "#test/support/lab/binaries.ts";
+import { QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { etcdctl, startMember, waitUntilHealthy, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
@@ -35,7 +36,7 @@ async function v2(url: string, path: string, init?: RequestInit): Promise<{ stat
   return { status: response.status, text: await response.text() };
 }
 
-describe.each(ETCDS)("%s", (_name, found) => {
+describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
   test("serves v2 and v3 through the proxy while members die and come back", async (context) => {
     const [lab, etcd] = openLab(context, found);
     const cluster = await Cluster.found(lab, [etcd, etcd, etcd], { flags: [] });

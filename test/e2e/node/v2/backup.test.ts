@@ -1,14 +1,15 @@
 /** Backups that contain v2 keys, and their restore with `--force-new-cluster`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ETCDS, etcd34, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { Cluster, STEADY } from "#test/support/lab/cluster.ts";
 import { etcdctl, READY, startAgain, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
 const V2 = { env: { ETCDCTL_API: "2" } };
 
-test.for(ETCDS)(
+test.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
   "the etcdctl of %s backs up a running node that has snapshots, and restores it as a healthy cluster of one",
   async ([, found], context) => {
     const [lab, [etcd, node]] = openLab(context, requireBoth(found, quorateNode));
@@ -97,7 +98,7 @@ test.for([
   expect(await ctl("2", "get", "/last")).toBe("acknowledged");
 });
 
-test.for(ETCDS)(
+test.for(selectPrograms("etcd 3.5", "etcd 3.4"))(
   "quorate ctl backup copies %s with a snapshot and a --wal-dir once it has stopped",
   async ([, found], context) => {
     const [lab, [etcd, node]] = openLab(context, requireBoth(found, quorateNode));

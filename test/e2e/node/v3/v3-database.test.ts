@@ -27,6 +27,7 @@ import {
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { fetchMaintenanceHash } from "#test/support/lab/maintenance.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -156,85 +157,94 @@ test.for(ETCDS)(
   },
 );
 
-test.for(ETCDS)("%s restarts on a data directory that quorate exported", async ([, found], context) => {
-  const [lab, etcd] = openLab(context, found);
-  const peerPort = await getFreePort();
-  const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
-  const member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
-  await member.program.waitForOutput(READY);
-  const history = new History(lab, etcd, member);
-  const revision = await history.write();
-  await history.run("compact", "--physical", `${revision - 4}`);
-  const before = await history.hashKv(revision);
-  await member.program.stop();
+test.for(selectPrograms("etcd 3.4", "etcd 3.5"))(
+  "%s restarts on a data directory that quorate exported",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const peerPort = await getFreePort();
+    const flags = ["--initial-cluster", `alone=http://127.0.0.1:${peerPort}`];
+    const member = await startMember(lab, etcd, { name: "alone", peerPort, flags });
+    await member.program.waitForOutput(READY);
+    const history = new History(lab, etcd, member);
+    const revision = await history.write();
+    await history.run("compact", "--physical", `${revision - 4}`);
+    const before = await history.hashKv(revision);
+    await member.program.stop();
 
-  const folder = join(member.dataDir, "member/snap");
-  const backend = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
-  expect(backend.consistentIndex).toBeGreaterThan(0);
-  await backend.close();
-  const exported = await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
-  expect(exported).toContain(`revision ${revision}`);
+    const folder = join(member.dataDir, "member/snap");
+    const backend = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+    expect(backend.consistentIndex).toBeGreaterThan(0);
+    await backend.close();
+    const exported = await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", member.dataDir]);
+    expect(exported).toContain(`revision ${revision}`);
 
-  const again = new History(lab, etcd, await startAgain(lab, etcd, member, { flags }));
-  await again.member.program.waitForOutput(READY);
-  expect(await again.hashKv(revision)).toEqual(before);
-  await again.run("put", "theirs", "v");
-  await again.member.program.stop();
-  // quorate continues where etcd stopped.
-  const theirs = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
-  expect([...theirs.revisions(0)].at(-1)?.main).toBe(revision + 1);
-  await theirs.close();
-});
+    const again = new History(lab, etcd, await startAgain(lab, etcd, member, { flags }));
+    await again.member.program.waitForOutput(READY);
+    expect(await again.hashKv(revision)).toEqual(before);
+    await again.run("put", "theirs", "v");
+    await again.member.program.stop();
+    // quorate continues where etcd stopped.
+    const theirs = await openBackend({ folder, logger: silentLogger }, { isNew: false, snapshotIndex: 0 });
+    expect([...theirs.revisions(0)].at(-1)?.main).toBe(revision + 1);
+    await theirs.close();
+  },
+);
 
-test.for(ETCDS)("%s restores a snapshot that quorate exported", async ([, found], context) => {
-  const [lab, etcd] = openLab(context, found);
-  const history = new History(lab, etcd, await startSingleMember(lab, etcd, "alone"));
-  const revision = await history.write();
-  const before = await history.hashKv(revision);
-  const folder = join(lab.dir, "ours/member/snap");
-  mkdirSync(folder, { recursive: true });
-  await importBbolt(await history.save("theirs"), getGenerationPath(folder, 1));
-  const file = join(lab.dir, "exported");
-  await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", join(lab.dir, "ours"), file]);
+test.for(selectPrograms("etcd 3.4", "etcd 3.5"))(
+  "%s restores a snapshot that quorate exported",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const history = new History(lab, etcd, await startSingleMember(lab, etcd, "alone"));
+    const revision = await history.write();
+    const before = await history.hashKv(revision);
+    const folder = join(lab.dir, "ours/member/snap");
+    mkdirSync(folder, { recursive: true });
+    await importBbolt(await history.save("theirs"), getGenerationPath(folder, 1));
+    const file = join(lab.dir, "exported");
+    await lab.ok(QUORATE, ["ctl", "snapshot", "export", "--data-dir", join(lab.dir, "ours"), file]);
 
-  const status = (program: string, ...words: string[]): Promise<string> =>
-    lab.ok(program, [...words, "snapshot", "status", "-w", "json", file], { env: { ETCDCTL_API: "3" } });
-  const ours = await status(QUORATE, "ctl");
-  expect((await status(etcd.etcdctl)).split("\n").at(-1)).toBe(ours);
-  expect(JSON.parse(ours)).toMatchObject({ revision });
+    const status = (program: string, ...words: string[]): Promise<string> =>
+      lab.ok(program, [...words, "snapshot", "status", "-w", "json", file], { env: { ETCDCTL_API: "3" } });
+    const ours = await status(QUORATE, "ctl");
+    expect((await status(etcd.etcdctl)).split("\n").at(-1)).toBe(ours);
+    expect(JSON.parse(ours)).toMatchObject({ revision });
 
-  const peerPort = await getFreePort();
-  const dataDir = join(lab.dir, "restored");
-  const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
-  const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
-  await lab.ok(etcd.etcdctl, ["snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster], {
-    env: { ETCDCTL_API: "3" },
-  });
-  const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
-  await restored.program.waitForOutput(READY);
-  expect(await new History(lab, etcd, restored).hashKv(revision)).toEqual(before);
-});
+    const peerPort = await getFreePort();
+    const dataDir = join(lab.dir, "restored");
+    const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+    const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+    await lab.ok(etcd.etcdctl, ["snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster], {
+      env: { ETCDCTL_API: "3" },
+    });
+    const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
+    await restored.program.waitForOutput(READY);
+    expect(await new History(lab, etcd, restored).hashKv(revision)).toEqual(before);
+  },
+);
 
-test.for(ETCDS)("%s starts from its own snapshot restored by quorate ctl", async ([, found], context) => {
-  const [lab, etcd] = openLab(context, found);
-  const history = new History(lab, etcd, await startSingleMember(lab, etcd, "alone"));
-  const revision = await history.write();
-  const before = await history.hashKv(revision);
-  const file = await history.save("snapshot");
+test.for(selectPrograms("etcd 3.4", "etcd 3.5"))(
+  "%s starts from its own snapshot restored by quorate ctl",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const history = new History(lab, etcd, await startSingleMember(lab, etcd, "alone"));
+    const revision = await history.write();
+    const before = await history.hashKv(revision);
+    const file = await history.save("snapshot");
 
-  const peerPort = await getFreePort();
-  const dataDir = join(lab.dir, "restored");
-  const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
-  const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
-  await lab.ok(QUORATE, ["ctl", "snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster]);
-  const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
-  await restored.program.waitForOutput(READY);
-  const after = new History(lab, etcd, restored);
-  expect(await after.hashKv(revision)).toEqual(before);
-  expect(await after.run("member", "list")).toContain(`, restored, http://127.0.0.1:${peerPort}`);
-  await after.run("put", "more", "v");
-  expect(await after.revision()).toBe(revision + 1);
-});
+    const peerPort = await getFreePort();
+    const dataDir = join(lab.dir, "restored");
+    const cluster = ["--initial-cluster", `restored=http://127.0.0.1:${peerPort}`];
+    const own = ["--initial-advertise-peer-urls", `http://127.0.0.1:${peerPort}`, "--name", "restored"];
+    await lab.ok(QUORATE, ["ctl", "snapshot", "restore", file, "--data-dir", dataDir, ...own, ...cluster]);
+    const restored = await startMember(lab, etcd, { name: "restored", peerPort, dataDir, flags: cluster });
+    await restored.program.waitForOutput(READY);
+    const after = new History(lab, etcd, restored);
+    expect(await after.hashKv(revision)).toEqual(before);
+    expect(await after.run("member", "list")).toContain(`, restored, http://127.0.0.1:${peerPort}`);
+    await after.run("put", "more", "v");
+    expect(await after.revision()).toBe(revision + 1);
+  },
+);
 
 test("a cluster of one goes from etcd 3.5 to quorate, back, and to quorate again", async (context) => {
   const [lab, [etcd, quorate]] = openLab(context, requireBoth(etcd35, quorateNode));

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { JwtTokens } from "#etcd/state/auth/jwt-tokens.ts";
 import { parseTokenFlag } from "#etcd/state/auth/token-flag.ts";
-import { ETCDS, type EtcdBinaries } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { type Member, READY, startMember, waitForClusterVersion } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 type GatewayResponse = Readonly<Record<string, unknown>>;
@@ -68,7 +69,7 @@ function createJwtTokens(authToken: string): JwtTokens {
   return new JwtTokens(options);
 }
 
-describe.each(ETCDS)("%s", (_, found) => {
+describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_, found) => {
   test.for(["RS256", "PS384", "ES384", "HS256"])("exchanges %s JWTs with us", async (method, context) => {
     const [lab, etcd] = openLab(context, found);
     const authToken = buildTokenFlag(method, lab.dir);

@@ -1,20 +1,22 @@
 /** quorate and one release of etcd in a cluster. */
 import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { getLoadFlags } from "#test/rigs/node-faults/v3/flags.ts";
 import { runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
 import { Cluster, waitForBody } from "#test/support/lab/cluster.ts";
 import { etcdctl } from "#test/support/lab/etcd.ts";
 import { callGateway, logIn } from "#test/support/lab/gateway.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { openReleases, withClusterVersion } from "./releases.ts";
 import { sendSnapshot, waitForAgreement } from "./steps.ts";
 
 const PAIR = { key: btoa("key"), value: btoa("value") };
 
-describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
-  test("joins quorate, leads, restarts and leaves", async (context) => {
+test.for(selectRows(["3.4", "3.7"], ["3.5", "3.6"]))(
+  "etcd %s joins quorate, leads, restarts and leaves",
+  async (minor, context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const cluster = await Cluster.found(
       lab,
@@ -33,9 +35,13 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
     await cluster.makeLeader(cluster.at(0));
     expect(await cluster.remove(cluster.at(1))).toBe(0);
     await cluster.waitForVersion(minor);
-  });
+  },
+);
 
-  test("is joined by quorate; under load each leads and sends a snapshot; quorate leaves", async (context) => {
+// node-mixed.test.ts and faults/v3-mixed.test.ts exchange snapshots with etcd 3.4 and 3.5.
+test.for(selectRows(["3.7"], ["3.4", "3.5", "3.6"]))(
+  "etcd %s is joined by quorate; under load each leads and sends a snapshot; quorate leaves",
+  async (minor, context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const cluster = await Cluster.found(lab, [etcd, etcd], { flags: getLoadFlags });
     await cluster.waitForVersion(minor);
@@ -48,8 +54,8 @@ describe.for(["3.4", "3.5", "3.6", "3.7"] as const)("etcd %s", (minor) => {
     await cluster.waitForVersion(minor);
     await cluster.makeLeader(cluster.at(0));
     expect(await cluster.remove(cluster.at(2))).toBe(0);
-  });
-});
+  },
+);
 
 test("nodes exchange SQLite files with each other and with the previous release", async (context) => {
   const [lab, quorate, previous] = openReleases(context, "quorate", "previous");
@@ -68,8 +74,9 @@ test("nodes exchange SQLite files with each other and with the previous release"
   expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
 });
 
-describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
-  test("founds a cluster with quorate by token, and is safe from its v2 API", async (context) => {
+test.for(selectRows(["3.7"], ["3.6"]))(
+  "etcd %s founds a cluster with quorate by token, and is safe from its v2 API",
+  async (minor, context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const { origin, pathname } = new URL(await (await Quorate.start(lab)).newToken());
     const bootstrap = ["--discovery-token", pathname.slice(1), "--discovery-endpoints", origin];
@@ -80,9 +87,12 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     await waitForBody(`${clientUrl}/health`, "true");
     await cluster.restartAs(cluster.at(2), etcd);
     expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
-  });
+  },
+);
 
-  test("rejects the same transactions as quorate", async (context) => {
+test.for(["3.6", "3.7"] as const)(
+  "etcd %s rejects the same transactions as quorate",
+  async (minor, context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const cluster = await Cluster.found(lab, [etcd, quorate], { flags: getLoadFlags });
     await cluster.waitForVersion(minor);
@@ -100,9 +110,12 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
     for (const txn of minor === "3.7" ? [unreadable] : [])
       await expect(callGateway(first, "kv/txn", txn)).rejects.toThrow("future revision");
     expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
-  });
+  },
+);
 
-  test("exchanges data directories and backups with quorate", async (context) => {
+test.for(selectRows(["3.6"], ["3.7"]))(
+  "etcd %s exchanges data directories and backups with quorate",
+  async (minor, context) => {
     const [lab, quorate, etcd] = openReleases(context, "quorate", minor);
     const cluster = await Cluster.found(lab, [etcd], { flags: getLoadFlags });
     const member = cluster.at(0);
@@ -128,5 +141,5 @@ describe.for(["3.6", "3.7"] as const)("etcd %s", (minor) => {
       await lab.ok(tool, [...args, ...restore]);
       await switchProgram();
     }
-  });
-});
+  },
+);

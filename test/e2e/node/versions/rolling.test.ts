@@ -4,6 +4,7 @@ import { getLoadFlags } from "#test/rigs/node-faults/v3/flags.ts";
 import { runV3Faults } from "#test/rigs/node-faults/v3/run.ts";
 import { Cluster, waitForBody } from "#test/support/lab/cluster.ts";
 import { etcdctl } from "#test/support/lab/etcd.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { openReleases, withClusterVersion } from "./releases.ts";
 import { waitForAgreement } from "./steps.ts";
 
@@ -21,19 +22,19 @@ test("etcd is upgraded from 3.4 to 3.5 in a cluster with quorate", async (contex
   expect(await waitForAgreement(cluster)).toContain(cluster.at(0).clientUrl);
 });
 
-test.for([
-  ["quorate", 0],
-  ["etcd", 1],
-] as const)(
-  "etcd goes from 3.5 to 3.7 and back under load, while %s leads",
+// The other kind leads at 3.5 and 3.7, so each kind leads one upgrade and one downgrade.
+test.for(selectRows(["quorate"], ["etcd"]))(
+  "etcd goes from 3.5 to 3.7 and back under load, while %s leads at 3.6",
 
-  async ([, leader], context) => {
+  async (leading, context) => {
     const [lab, quorate, v35, v36, v37] = openReleases(context, "quorate", "3.5", "3.6", "3.7");
     const cluster = await Cluster.found(lab, [quorate, v35, v35], { flags: getLoadFlags });
+    const leaderAt36 = cluster.at(leading === "quorate" ? 0 : 1);
+    const otherLeader = cluster.at(leading === "quorate" ? 1 : 0);
     const rollTo = async (kind: typeof v35): Promise<void> => {
       for (const member of cluster.members.slice(1)) {
         await cluster.restartAs(member, kind);
-        await cluster.makeLeader(cluster.at(leader));
+        await cluster.makeLeader(kind === v36 ? leaderAt36 : otherLeader);
       }
       await cluster.waitForVersion(kind.version.slice(0, 3));
     };

@@ -3,7 +3,7 @@
  * watches and the hash of the history. The comparison itself is tested first.
  * `node scripts/differential.ts --api v3 --against 3.5` compares two etcd 3.5.
  */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   etcd35,
   etcd36,
@@ -13,6 +13,7 @@ import {
   requireBoth,
 } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { buildCall } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
@@ -36,22 +37,16 @@ test("the v3 differential test detects a planted wrong value", async (context) =
   expect(failure).toBeInstanceOf(DifferenceError);
 });
 
-test.for([1, 2, 3])("quorate responds to v3 requests as etcd 3.5 does (seed %i)", async (seed, context) => {
-  const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
-  const pair = await openPair(lab, [etcd, node], seed);
-  expect(await runGenerated(pair, { seed, requests: 800 })).toBeGreaterThan(700);
-});
-
-test.for([
-  ["3.6", etcd36],
-  ["3.7", etcd37],
-] as const)("quorate responds to generated v3 requests as etcd %s does", async ([minor, found], context) => {
-  const [lab, kinds] = openLab(context, requireBoth(found, pinQuorateTo(minor)));
-  for (const seed of [1, 2, 3]) {
+describe.for([
+  ["3.5", etcd35, quorateNode, selectRows([1], [2, 3])],
+  ["3.6", etcd36, pinQuorateTo("3.6"), selectRows([2], [1, 3])],
+  ["3.7", etcd37, pinQuorateTo("3.7"), selectRows([3], [1, 2])],
+] as const)("quorate responds to generated v3 requests as etcd %s does", ([minor, etcd, node, seeds]) => {
+  test.for(seeds)("with seed %i", async (seed, context) => {
+    const [lab, kinds] = openLab(context, requireBoth(etcd, node));
     const pair = await openPair(lab, kinds, seed);
     // etcd 3.7 omits the lease from a response with only keys.
     const options = { seed, requests: 800, hasKeysOnly: minor !== "3.7" };
     expect(await runGenerated(pair, options)).toBeGreaterThan(700);
-    await pair.close();
-  }
+  });
 });

@@ -4,10 +4,12 @@
  * `test/e2e/cli/ctl/ctl.test.ts`, which needs the same transcripts.
  */
 import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
 import { type EtcdBinaries, type Found, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import type { KnownDifference } from "./known.ts";
-import { type CommandOutput, runScript, type Script, scripts } from "./session.ts";
+import { type CommandOutput, runScript, type Script } from "./session.ts";
 
 const references = new Map<string, readonly CommandOutput[]>();
 
@@ -23,8 +25,26 @@ export async function getReferenceTranscript(
   return typed;
 }
 
+/** Returns the named scripts, or all of them for the whole matrix. */
+export function selectScripts(all: readonly Script[], ...names: readonly string[]): readonly Script[] {
+  const usual = names.map((name) =>
+    must(
+      all.find((script) => script.name === name),
+      () => `there is no script ${name}`,
+    ),
+  );
+  return selectRows(
+    usual,
+    all.filter((script) => !usual.includes(script)),
+  );
+}
+
 /** Declares a test for each script. @param known The allowed differences. */
-export function compareScripts(found: Found<EtcdBinaries>, known: readonly KnownDifference[]): void {
+export function compareScripts(
+  found: Found<EtcdBinaries>,
+  scripts: readonly Script[],
+  known: readonly KnownDifference[],
+): void {
   test.concurrent.for(scripts)("quorate matches etcd on etcdctl script $name", async (script, context) => {
     const [lab, [real, ours]] = openLab(context, requireBoth(found, quorateNode));
     const [theirs, own] = await Promise.all([

@@ -1,5 +1,7 @@
 import { etcd34 } from "#test/support/lab/binaries.ts";
-import { compareScripts } from "./compare.ts";
+import { compareScripts, selectScripts } from "./compare.ts";
 import { ETCD_34 } from "./known.ts";
+import { scripts } from "./session.ts";
 
-compareScripts(etcd34, ETCD_34);
+// etcdctl 3.4 has its own ways to log in and to read a snapshot.
+compareScripts(etcd34, selectScripts(scripts, "auth", "snapshot"), ETCD_34);

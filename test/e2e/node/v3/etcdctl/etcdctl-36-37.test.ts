@@ -5,11 +5,12 @@ import { startHostedCtl } from "#test/e2e/cli/ctl/host.ts";
 import { type EtcdBinaries, etcd36, etcd37, pinQuorateTo, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
-import { getReferenceTranscript, keepCommonOutput, pairTranscripts } from "./compare.ts";
+import { getReferenceTranscript, keepCommonOutput, pairTranscripts, selectScripts } from "./compare.ts";
 import { CTL_36 } from "./known.ts";
 import { type CommandOutput, readScripts, runScript, type Script, scripts } from "./session.ts";
 
 const SCRIPTS_36 = [...scripts.filter(({ name }) => name !== "snapshot"), ...readScripts("scripts-36")];
+const SCRIPTS_37 = [...SCRIPTS_36, ...readScripts("scripts-37")];
 const sharedCtl = shareAcrossTests(startHostedCtl);
 
 const withTools = (script: Script, { etcd }: EtcdBinaries, more = {}): Script => ({
@@ -35,9 +36,11 @@ function toComparable(typed: CommandOutput): CommandOutput {
   };
 }
 
+// These scripts show what each version has changed. presented.test.ts runs "additions" with 3.6, and
+// "range-stream" with 3.7.
 describe.for([
-  ["3.6", etcd36, SCRIPTS_36],
-  ["3.7", etcd37, [...SCRIPTS_36, ...readScripts("scripts-37")]],
+  ["3.6", etcd36, selectScripts(SCRIPTS_36, "snapshot")],
+  ["3.7", etcd37, selectScripts(SCRIPTS_37, "additions", "watch")],
 ] as const)("version %s", ([minor, found, all]) => {
   describe("node", () => {
     test.concurrent.for(all)("matches etcd on the etcdctl script $name", async (script, context) => {
