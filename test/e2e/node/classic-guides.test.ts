@@ -8,7 +8,7 @@ import { expect, type TestContext, test } from "vitest";
 import { QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { PATIENT_VARIABLES, READY } from "#test/support/lab/etcd.ts";
-import { eventually, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { eventually, retryUntilAccepted, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { type Finished, type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -102,10 +102,14 @@ class Site {
     const healthy = new RegExp(
       `^(member \\w+ is healthy: got healthy result from \\S+\\n){${size}}cluster is healthy\\n$`,
     );
-    await eventually(`${size} members are healthy`, async () => {
-      const { code, output } = await this.tryCtl(`${flags} cluster-health`, variables);
-      return (code === 0 && healthy.test(output)) || undefined;
-    });
+    await eventually(
+      `${size} members are healthy`,
+      async () => {
+        const { code, output } = await this.tryCtl(`${flags} cluster-health`, variables);
+        return (code === 0 && healthy.test(output)) || undefined;
+      },
+      SLOW_POLL_MS,
+    );
   }
 }
 

@@ -3,6 +3,7 @@
  * transactions, watches across a restart, namespaces and users. The whole matrix also runs them against etcd 3.5,
  * which validates the tests themselves.
  */
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import {
   Etcd3,
@@ -21,6 +22,7 @@ import { type EtcdBinaries, type Found } from "#test/support/lab/binaries.ts";
 import { type Member, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
 
 interface Fixture {
   readonly lab: Lab;
@@ -31,9 +33,14 @@ interface Fixture {
   readonly connect: (options?: Partial<IOptions>) => Etcd3;
 }
 
-async function setUp(context: TestContext, found: Found<EtcdBinaries>): Promise<Fixture> {
+/** @param getShared Provides the member. Without it, the test gets its own. */
+async function setUp(
+  context: TestContext,
+  found: Found<EtcdBinaries>,
+  getShared?: (lab: Lab) => Promise<Member>,
+): Promise<Fixture> {
   const [lab, kind] = openLab(context, found);
-  const member = await startSingleMember(lab, kind, "alone");
+  const member = await (getShared?.(lab) ?? startSingleMember(lab, kind, "alone"));
   const connect = (options: Partial<IOptions> = {}): Etcd3 => {
     const client = new Etcd3({ hosts: member.clientUrl, ...options });
     lab.onClose(() => client.close());
@@ -58,6 +65,11 @@ async function collectEvents(watcher: Watcher, count: number): Promise<readonly 
 describe.concurrent.each(selectPrograms("quorate node", "etcd 3.5"))(
   "the etcd3 npm client with %s",
   (_name, found) => {
+    const sharedMember = shareAcrossTests((lab) => {
+      assert(found.type === "found");
+      return startSingleMember(lab, found.value, "shared");
+    });
+
     test("reads and writes keys and ranges, with conditions and namespaces", async (context) => {
       const { client } = await setUp(context, found);
       for (const key of ["b/2", "b/1", "a", "c"]) await client.put(key).value(`of ${key}`);
@@ -88,7 +100,7 @@ describe.concurrent.each(selectPrograms("quorate node", "etcd 3.5"))(
     });
 
     test("renews and revokes leases, and notices expired and lost ones", async (context) => {
-      const { client } = await setUp(context, found);
+      const { client } = await setUp(context, found, sharedMember);
       const lease = client.lease(60);
       await lease.put("leased").value("x");
       const id = await lease.grant();
@@ -117,7 +129,7 @@ describe.concurrent.each(selectPrograms("quorate node", "etcd 3.5"))(
     });
 
     test("holds a lock exclusively until it is released", async (context) => {
-      const { client, connect } = await setUp(context, found);
+      const { client, connect } = await setUp(context, found, sharedMember);
       const other = connect();
       const lock = await client.lock("mutex").ttl(10).acquire();
       await expect(other.lock("mutex").acquire()).rejects.toThrow(EtcdLockFailedError);
@@ -127,7 +139,7 @@ describe.concurrent.each(selectPrograms("quorate node", "etcd 3.5"))(
     });
 
     test("elects candidates in order, and observes each leader", async (context) => {
-      const { client, connect } = await setUp(context, found);
+      const { client, connect } = await setUp(context, found, sharedMember);
       const election = client.election("singers", 60);
       const first = await election.campaign("ann").wait();
       const observer = await connect().election("singers").observe();
@@ -153,7 +165,7 @@ describe.concurrent.each(selectPrograms("quorate node", "etcd 3.5"))(
     });
 
     test("loses none of forty concurrent increments in software transactions", async (context) => {
-      const { client } = await setUp(context, found);
+      const { client } = await setUp(context, found, sharedMember);
       await client.put("counter").value(0);
       const increment = (): Promise<void> =>
         client.stm({ retries: 100 }).transact(async (tx) => {

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { callGateway } from "#test/support/lab/gateway.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
 const V3 = { env: { ETCDCTL_API: "3" } };
@@ -12,19 +13,9 @@ test("etcdctl check perf loads a node without errors, and then deletes its keys"
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
   const { clientUrl } = await startSingleMember(lab, node, "m");
   const keys = async (): Promise<number> => {
-    const printed = await etcdctl(
-      lab,
-      etcd,
-      [clientUrl],
-      "3",
-      "get",
-      "load/",
-      "--prefix",
-      "--limit=1",
-      "-w",
-      "json",
-    );
-    return (JSON.parse(printed) as { count?: number }).count ?? 0;
+    const range = { key: btoa("load/"), range_end: btoa("load0"), count_only: true };
+    const { count = "0" } = await callGateway<{ count?: string }>({ clientUrl }, "kv/range", range);
+    return Number(count);
   };
   const check = lab.start(
     "check",
