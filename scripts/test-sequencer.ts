@@ -4,7 +4,7 @@
  */
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-const LONG = /(?:whole-life|first-seeds|-mixed|-differential|etcdctl-34)\.test\.ts$/;
+const LONG = /(?:whole-life|first-seeds|mixed|differential|rolling|ctl\/ctl)\.test\.ts$/;
 
 export class TestSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

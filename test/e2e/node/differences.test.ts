@@ -1,5 +1,5 @@
 /**
- * Tests `docs/internals/differences.md`, together with `v3-safer.test.ts`. These cases crash a real etcd, leave it unrecoverable
+ * Tests `docs/internals/differences.md`, together with `v3/safer.test.ts`. These cases crash a real etcd, leave it unrecoverable
  * or make members diverge. Each test also shows quorate's behaviour.
  */
 import { generateKeyPairSync } from "node:crypto";

@@ -13,7 +13,7 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
     ...sources.filter((file) => !isDoctor(file)).map(read),
     ...extractCommands(read("test/release/guides/error-messages.md")).map(({ expected }) => expected),
     // This test reproduces etcd's TLS alerts.
-    read("test/e2e/node/node-tls.test.ts"),
+    read("test/e2e/node/tls.test.ts"),
   ]
     .flatMap((text) => text.split("\n"))
     .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));

@@ -38,7 +38,7 @@ test.for(selectRows(["3.4", "3.7"], ["3.5", "3.6"]))(
   },
 );
 
-// node-mixed.test.ts and faults/v3-mixed.test.ts exchange snapshots with etcd 3.4 and 3.5.
+// mixed.test.ts and faults/v3-mixed.test.ts exchange snapshots with etcd 3.4 and 3.5.
 test.for(selectRows(["3.7"], ["3.4", "3.5", "3.6"]))(
   "etcd %s is joined by quorate; under load each leads and sends a snapshot; quorate leaves",
   async (minor, context) => {

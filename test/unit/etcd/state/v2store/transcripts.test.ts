@@ -1,4 +1,4 @@
-/** Replays transcripts of etcd 3.4.23 on our store. `test/e2e/node/v2/v2-transcripts.test.ts` replays them on etcd. */
+/** Replays transcripts of etcd 3.4.23 on our store. `test/e2e/node/v2/store-transcripts.test.ts` replays them on etcd. */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, test } from "vitest";
