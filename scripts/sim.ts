@@ -9,13 +9,14 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
 import { runAgentSeed } from "#test/sim/agent/run.ts";
-import { STATES } from "#test/sim/coverage.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
+import { STATES } from "#test/sim/raft/coverage.ts";
+import { runSeed } from "#test/sim/raft/run.ts";
 import { runRegistrySeed } from "#test/sim/registry/run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "#test/sim/registry/world.ts";
 import { Report } from "#test/sim/report.ts";
-import { runSeed, type SimResult } from "#test/sim/run.ts";
+import type { SimResult } from "#test/sim/result.ts";
 import { runScript, type ScriptValues } from "./run-main.ts";
 
 const KINDS = ["core", "nodes", "registry", "agent"] as const;

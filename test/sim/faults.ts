@@ -1,10 +1,29 @@
 /** Injects faults at the scenario's rates, and heals them. */
 
 import type { NodeId } from "#raft/message.ts";
-import { EventCounts } from "./coverage.ts";
+import { EventCounts } from "./event-counts.ts";
 import type { Random } from "./random.ts";
-import { FAULT_KINDS, type FaultKind, TICK } from "./scenario.ts";
 import type { Trace } from "./trace.ts";
+
+/** Units of time per tick of an accurate clock. */
+export const TICK = 10;
+
+/** The maximum rate of each fault, per thousand messages (the first three) or ticks. */
+export const FAULTS = {
+  dropped: 250,
+  duplicated: 200,
+  delayed: 300,
+  partition: 60,
+  oneWay: 60,
+  crash: 60,
+  powerLoss: 50,
+  clockPause: 40,
+  freeze: 40,
+  slowDisk: 50,
+  fullDisk: 40,
+} as const;
+export type FaultKind = keyof typeof FAULTS;
+export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
 
 const EVENT = { cut: 201, mend: 202, strike: 203 } as const;
 

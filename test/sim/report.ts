@@ -1,7 +1,7 @@
 /** Summarizes many runs in a table. */
-import { EventCounts } from "./coverage.ts";
-import type { SimResult } from "./run.ts";
-import { FAULT_KINDS } from "./scenario.ts";
+import { EventCounts } from "./event-counts.ts";
+import { FAULT_KINDS } from "./faults.ts";
+import type { SimResult } from "./result.ts";
 
 /** The totals of many runs. `S` is the type of the names of the counted states. */
 export class Report<S extends string> {

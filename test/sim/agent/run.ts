@@ -1,6 +1,6 @@
 /** Runs one seed: founds a cluster, injects the faults that the seed draws, and checks that the cluster heals. */
 import { Random } from "../random.ts";
-import { type SimFailure, type SimResult, toFailure } from "../run.ts";
+import { type SimFailure, type SimResult, toFailure } from "../result.ts";
 import { checkChains } from "./checkers/chains-continue.ts";
 import { checkHealing, findHealthProblem } from "./checkers/cluster-heals.ts";
 import { keepCheckingSafeToStop } from "./checkers/stop-is-safe.ts";

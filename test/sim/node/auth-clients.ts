@@ -11,7 +11,7 @@ import {
   type StepResult,
 } from "#test/support/linearizability/v3/grants.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";
 import { proposeAs } from "./propose-as.ts";

@@ -11,7 +11,7 @@ import { NO_BYTES } from "#raft/message.ts";
 import type { Operation } from "#test/support/linearizability/history.ts";
 import type { Call, Outcome as Heard } from "#test/support/linearizability/register.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
 import { NODES_MAX } from "./scenario.ts";

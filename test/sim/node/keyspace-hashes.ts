@@ -2,7 +2,7 @@
 
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { computeKvHash } from "#etcd/storage/hashes.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 
 export class KeyspaceHashes {
   /** What the first member saw at each pair of revisions. */

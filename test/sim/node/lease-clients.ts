@@ -3,7 +3,7 @@
  * time. Renewals mirror `src/node/member/lease-service.ts`.
  */
 import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
 

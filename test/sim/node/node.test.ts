@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { runNodeSeed } from "./run.ts";
 
-/** The stress tier runs enough seeds to cover every fault and state. */
+/** node.slow.test.ts runs enough seeds to cover every fault and state. */
 const SEEDS = 5;
 
 test(`${SEEDS} node simulations have no violation`, () => {

@@ -14,9 +14,9 @@ import { EMPTY_HARD_STATE, type Message, type NodeId, type Snapshot } from "#raf
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { describeMessage } from "#test/unit/raft/support/script-text.ts";
 import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
-import { Violation } from "../checkers/checker.ts";
 import type { Crash, FaultTarget } from "../faults.ts";
-import { TICK } from "../scenario.ts";
+import { TICK } from "../faults.ts";
+import { Violation } from "../violation.ts";
 import { NodeDisk } from "./disk.ts";
 import type { NodeEnvironment } from "./environment.ts";
 

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type SimResult, toFailure } from "../run.ts";
+import { type SimResult, toFailure } from "../result.ts";
 import type { NodeState } from "./coverage.ts";
 import { NodeWorld } from "./world.ts";
 

@@ -1,6 +1,7 @@
 /** The parameters that a seed selects for whole nodes. The fault kinds are those of `../scenario.ts`. */
+
+import { FAULT_KINDS, FAULTS, type FaultKind } from "../faults.ts";
 import type { Random } from "../random.ts";
-import { FAULT_KINDS, FAULTS, type FaultKind } from "../scenario.ts";
 
 /** Includes founders and members that join later. */
 export const NODES_MAX = 7;

@@ -5,7 +5,7 @@ import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { Replica } from "#node/replica/replica.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 
 /** Entries between comparisons, because serializing a tree is slow. */
 const COMPARED_EVERY = 24;

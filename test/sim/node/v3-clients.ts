@@ -23,7 +23,7 @@ import { decodeText, responseToOutcome, toV3Request } from "#test/support/linear
 import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
 import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { LEASED, LeaseClients } from "./lease-clients.ts";

@@ -7,9 +7,9 @@ import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { VirtualTime } from "../virtual-time.ts";
 import { Machine } from "./machine.ts";
 import { MemoryEtcd } from "./memory-etcd.ts";
-import { VirtualTime } from "./virtual-time.ts";
 
 export const LAYOUT = new Layout("/quorate/");
 

@@ -5,7 +5,7 @@ import { isSealed, type Token, type TokenCluster } from "#discovery/rules/cluste
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
 import type { KeyEvent } from "#wire/etcd/keyspace.ts";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "../violation.ts";
 import { LAYOUT } from "./deployment.ts";
 
 export function check(holds: boolean, checker: string, message: string): asserts holds {

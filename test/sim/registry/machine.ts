@@ -12,8 +12,8 @@ import type {
   TxnResult,
 } from "#wire/etcd/keyspace.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { VirtualTime } from "../virtual-time.ts";
 import { listWrites, type MemoryEtcd } from "./memory-etcd.ts";
-import type { VirtualTime } from "./virtual-time.ts";
 
 /** The planned delays and faults of one call. If no field is set, the call succeeds. */
 export interface CallPlan {

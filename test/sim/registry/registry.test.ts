@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { runRegistrySeed } from "./run.ts";
 
-/** The stress tier runs enough seeds to cover every fault and state. */
+/** registry.slow.test.ts runs enough seeds to cover every fault and state. */
 const SEEDS = 15;
 
 test(`${SEEDS} registry simulations have no violation`, async () => {

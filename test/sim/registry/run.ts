@@ -1,6 +1,6 @@
 /** Runs one seed of the registry simulator: clients under faults, then a calm period, and then all front ends must agree. */
 import { getTokenLabel } from "#test/unit/discovery/support/token-label.ts";
-import { type SimFailure, type SimResult, toFailure } from "../run.ts";
+import { type SimFailure, type SimResult, toFailure } from "../result.ts";
 import { Clients, DOMAIN } from "./clients.ts";
 import { check } from "./ledger.ts";
 import { FAULTY_MS, type RegistryState, RegistryWorld } from "./world.ts";

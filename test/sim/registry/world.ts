@@ -1,7 +1,7 @@
 /** Two to five front ends and the faults that a seed chooses for them. */
 import { setMaxListeners } from "node:events";
 import { getErrorCode, RefusedError } from "#lib/errors.ts";
-import { EventCounts } from "../coverage.ts";
+import { EventCounts } from "../event-counts.ts";
 import { Random } from "../random.ts";
 import { Trace } from "../trace.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "./deployment.ts";

@@ -12,7 +12,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { LAYOUT } from "#test/sim/registry/deployment.ts";
 import { Machine } from "#test/sim/registry/machine.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
-import { VirtualTime } from "#test/sim/registry/virtual-time.ts";
+import { VirtualTime } from "#test/sim/virtual-time.ts";
 import type { Storage } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";

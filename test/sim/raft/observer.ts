@@ -1,8 +1,10 @@
 /** Passes events to all checkers, and counts the states that were reached. */
 import type { Entry, HardState, Message, Snapshot } from "#raft/message.ts";
 import type { ReadState, Role } from "#raft/raft.ts";
+import { EventCounts } from "../event-counts.ts";
+import { Violation } from "../violation.ts";
 import { AckedIsDurable } from "./checkers/acked-is-durable.ts";
-import { type Checker, type GroupView, Violation } from "./checkers/checker.ts";
+import type { Checker, GroupView } from "./checkers/checker.ts";
 import { CommitNeverBack } from "./checkers/commit-never-back.ts";
 import { JointMajorities } from "./checkers/joint-majorities.ts";
 import { LeaderCompleteness } from "./checkers/leader-completeness.ts";
@@ -12,7 +14,7 @@ import { OneVotePerTerm } from "./checkers/one-vote-per-term.ts";
 import { ReadsNeverStale } from "./checkers/reads-never-stale.ts";
 import { StateMachineSafety } from "./checkers/state-machine-safety.ts";
 import type { Membership } from "./config-model.ts";
-import { EventCounts, STATES, type State } from "./coverage.ts";
+import { STATES, type State } from "./coverage.ts";
 import type { Member } from "./member.ts";
 
 /** A member's state when it was last observed. */

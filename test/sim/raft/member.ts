@@ -10,17 +10,18 @@ import { APPEND_THREAD, type Entry, isLocalThread, type Message, type NodeId } f
 import type { Raft } from "#raft/raft.ts";
 import { RawNode } from "#raft/raw-node.ts";
 import type { Ready } from "#raft/ready.ts";
-import { SILENT } from "../unit/raft/support/silent-logger.ts";
-import type { Violation } from "./checkers/checker.ts";
+import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
+import type { Crash, FaultTarget } from "../faults.ts";
+import { TICK } from "../faults.ts";
+import type { Random } from "../random.ts";
+import type { Trace } from "../trace.ts";
+import type { Violation } from "../violation.ts";
 import { applyChange, isSameMembership, type Membership, toConfState, toMembership } from "./config-model.ts";
 import { Disk, type DiskWrite } from "./disk.ts";
-import type { Crash, FaultTarget } from "./faults.ts";
 import { applyToState } from "./history.ts";
 import type { Observer } from "./observer.ts";
 import { decodePayload, encodePayload, readProposalNumber } from "./payload.ts";
-import type { Random } from "./random.ts";
-import { type Scenario, TICK } from "./scenario.ts";
-import type { Trace } from "./trace.ts";
+import type { Scenario } from "./scenario.ts";
 
 /** Event codes for the trace hash. */
 const EVENT = { start: 1, crash: 2, tick: 3, receive: 4, ready: 5, write: 6, apply: 7 } as const;

@@ -6,9 +6,10 @@
 import { describeConfig } from "#raft/conf.ts";
 import { type HardState, type Message, MessageType } from "#raft/message.ts";
 import { COMPACTED } from "#raft/storage.ts";
+import { Violation } from "#test/sim/violation.ts";
 import { isMajority, toConfState } from "../config-model.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type GroupView, Violation } from "./checker.ts";
+import type { Checker, GroupView } from "./checker.ts";
 
 /** More terms than any run has. */
 const TERM_MAX = 1_000_000;

@@ -1,7 +1,8 @@
 /** The commit index of a member only grows, and after a restart it is at least what was stored. */
 import type { HardState } from "#raft/message.ts";
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
-import { type Checker, Violation } from "./checker.ts";
+import type { Checker } from "./checker.ts";
 
 export class CommitNeverBack implements Checker {
   readonly name = "commit-never-back";

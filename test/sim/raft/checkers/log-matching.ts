@@ -3,9 +3,10 @@
  * every write of an (index, term) must agree on the data and on the previous entry's term.
  */
 import { type Entry, EntryType } from "#raft/message.ts";
+import { Violation } from "#test/sim/violation.ts";
 import { isSameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
-import { type Checker, Violation } from "./checker.ts";
+import type { Checker } from "./checker.ts";
 
 /** More entries than any log here has. */
 const INDEX_MAX = 1_000_000;

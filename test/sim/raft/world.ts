@@ -5,18 +5,18 @@
 
 import { LEAVE_JOINT } from "#raft/conf.ts";
 import { type Message, MessageType } from "#raft/message.ts";
-import { describeMessage } from "../unit/raft/support/script-text.ts";
-import { Violation } from "./checkers/checker.ts";
+import { describeMessage } from "#test/unit/raft/support/script-text.ts";
+import { Faults, TICK } from "../faults.ts";
+import { LATENCY_MAX, Network } from "../network.ts";
+import { Random } from "../random.ts";
+import { Trace } from "../trace.ts";
+import { Violation } from "../violation.ts";
 import { Clients } from "./clients.ts";
 import { isIn, isMajority, type Membership } from "./config-model.ts";
-import { Faults } from "./faults.ts";
 import { FIRST_INDEX, History } from "./history.ts";
 import { CRASH_POINTS, type CrashPoint, type Environment, Member } from "./member.ts";
-import { LATENCY_MAX, Network } from "./network.ts";
 import { Observer } from "./observer.ts";
-import { Random } from "./random.ts";
-import { drawScenario, type Scenario, TICK } from "./scenario.ts";
-import { Trace } from "./trace.ts";
+import { drawScenario, type Scenario } from "./scenario.ts";
 
 const EVENT = { send: 301, lose: 302, arrive: 303, retire: 304 } as const;
 

@@ -1,7 +1,8 @@
 /** Leader completeness (paper, figure 3): what is committed is in the log of every leader of a later term. */
 import { COMPACTED } from "#raft/storage.ts";
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type GroupView, Violation } from "./checker.ts";
+import type { Checker, GroupView } from "./checker.ts";
 
 export class LeaderCompleteness implements Checker {
   readonly name = "leader-completeness";

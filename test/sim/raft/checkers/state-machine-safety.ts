@@ -3,10 +3,11 @@
  * snapshots.
  */
 import type { Entry, Snapshot } from "#raft/message.ts";
+import { Violation } from "#test/sim/violation.ts";
 import { isSameMembership } from "../config-model.ts";
 import { isSameEntry } from "../history.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type GroupView, Violation } from "./checker.ts";
+import type { Checker, GroupView } from "./checker.ts";
 
 export class StateMachineSafety implements Checker {
   readonly name = "state-machine-safety";

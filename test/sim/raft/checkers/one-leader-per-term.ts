@@ -1,6 +1,8 @@
 /** Election safety (paper, figure 3): at most one leader in a term, over all restarts. */
+
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
-import { type Checker, Violation } from "./checker.ts";
+import type { Checker } from "./checker.ts";
 
 export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";

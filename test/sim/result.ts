@@ -1,9 +1,7 @@
-/** Runs one seed of the Raft simulator. */
+/** The result of one seed, in any simulator. */
 
 import { InvariantError } from "#lib/errors.ts";
-import { Violation } from "./checkers/checker.ts";
-import type { State } from "./coverage.ts";
-import { World } from "./world.ts";
+import { Violation } from "./violation.ts";
 
 export interface SimFailure {
   /** Name of the checker, or `invariant` for an assertion of the core. */
@@ -13,7 +11,7 @@ export interface SimFailure {
 }
 
 /** The result of one run. `S` is the type of the names of the counted states. */
-export interface SimResult<S extends string = State> {
+export interface SimResult<S extends string> {
   readonly seed: number;
   readonly steps: number;
   /** A hash of all events, which is equal for identical runs. */
@@ -29,35 +27,6 @@ export interface SimResult<S extends string = State> {
   readonly isStranded?: boolean;
   /** The last events as text, if requested. */
   readonly lines: readonly string[];
-}
-
-/**
- * Simulates the Raft core for one seed.
- * @param keptLines How many of the last events to keep as text.
- */
-export function runSeed(seed: number, keptLines = 0): SimResult {
-  const world = new World(seed, keptLines);
-  let failure: SimFailure | undefined;
-  let restTicks = 0;
-  try {
-    world.runWithFaults();
-    restTicks = world.settle();
-  } catch (error) {
-    failure = toFailure(error);
-  }
-  const { trace, faults, observer } = world;
-  return {
-    seed,
-    steps: trace.steps,
-    hash: trace.text,
-    failure,
-    faults: faults.injected.counts,
-    states: observer.states.counts,
-    torn: observer.torn,
-    restTicks,
-    isStranded: world.isStranded,
-    lines: trace.lines,
-  };
 }
 
 /** Treats any exception as a failure, since a buggy core may throw anything. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { runSeed } from "./run.ts";
 
-/** The stress tier runs enough seeds to cover every fault and state. */
+/** raft.slow.test.ts runs enough seeds to cover every fault and state. */
 const SEEDS = 200;
 
 test(`${SEEDS} Raft simulations have no violation`, () => {

@@ -1,6 +1,6 @@
 /** An event loop for asynchronous code. Each event runs with all its promise callbacks before the next one. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Violation } from "../checkers/checker.ts";
+import { Violation } from "./violation.ts";
 
 /** Work that takes longer than this counts as stuck. */
 const STUCK_AFTER_MS = 120_000;

@@ -2,27 +2,8 @@
  * The parameters that a seed selects: the group and the rate of each fault. Some runs omit a fault and some have only
  * one (swarm testing), because calm runs reach states that faulty runs never do.
  */
-import type { Random } from "./random.ts";
-
-/** Units of time per tick of an accurate clock. */
-export const TICK = 10;
-
-/** The maximum rate of each fault, per thousand messages (the first three) or ticks. */
-export const FAULTS = {
-  dropped: 250,
-  duplicated: 200,
-  delayed: 300,
-  partition: 60,
-  oneWay: 60,
-  crash: 60,
-  powerLoss: 50,
-  clockPause: 40,
-  freeze: 40,
-  slowDisk: 50,
-  fullDisk: 40,
-} as const;
-export type FaultKind = keyof typeof FAULTS;
-export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
+import { FAULT_KINDS, FAULTS, type FaultKind } from "../faults.ts";
+import type { Random } from "../random.ts";
 
 export interface Scenario {
   readonly members: number;

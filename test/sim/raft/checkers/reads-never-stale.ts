@@ -1,7 +1,8 @@
 /** A linearizable read sees everything that any member committed before the read began (thesis 6.4). */
 import type { ReadState } from "#raft/raft.ts";
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
-import { type Checker, type GroupView, Violation } from "./checker.ts";
+import type { Checker, GroupView } from "./checker.ts";
 
 export class ReadsNeverStale implements Checker {
   readonly name = "reads-never-stale";

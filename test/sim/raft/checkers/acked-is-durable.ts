@@ -1,8 +1,9 @@
 /** An acknowledged proposal is already on a majority of disks, and ends up in every state machine. */
 
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
 import { readProposalNumber } from "../payload.ts";
-import { type Checker, type GroupView, Violation } from "./checker.ts";
+import type { Checker, GroupView } from "./checker.ts";
 
 export class AckedIsDurable implements Checker {
   readonly name = "acked-is-durable";

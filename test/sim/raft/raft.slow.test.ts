@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { Report } from "../report.ts";
 import { STATES } from "./coverage.ts";
-import { Report } from "./report.ts";
 import { runSeed } from "./run.ts";
 
 /** A slice of what `npm run sim` runs. */

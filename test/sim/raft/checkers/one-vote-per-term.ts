@@ -3,8 +3,9 @@
  * term (paper, 5.2).
  */
 import type { HardState } from "#raft/message.ts";
+import { Violation } from "#test/sim/violation.ts";
 import type { Member } from "../member.ts";
-import { type Checker, Violation } from "./checker.ts";
+import type { Checker } from "./checker.ts";
 
 export class OneVotePerTerm implements Checker {
   readonly name = "one-vote-per-term";

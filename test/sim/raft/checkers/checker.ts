@@ -1,4 +1,4 @@
-/** The interface of checkers, and the error that they throw. */
+/** The interface of checkers. */
 import type { Entry, HardState, Message, Snapshot } from "#raft/message.ts";
 import type { ReadState } from "#raft/raft.ts";
 import type { History } from "../history.ts";
@@ -34,14 +34,4 @@ export interface Checker {
   onReadResponse?(member: Member, read: number, state: ReadState): void;
   /** The group has converged after the faults. `group` is the final configuration. */
   onSettled?(group: readonly Member[]): void;
-}
-
-export class Violation extends Error {
-  readonly checker: string;
-
-  constructor(checker: string, message: string) {
-    super(message);
-    this.name = "Violation";
-    this.checker = checker;
-  }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Entry, EntryType, type HardState, NO_BYTES } from "#raft/message.ts";
+import { Random } from "../random.ts";
 import { Disk } from "./disk.ts";
-import { Random } from "./random.ts";
 
 const entry = (index: number, term = 1): Entry => ({ type: EntryType.normal, term, index, data: NO_BYTES });
 const state = (commit: number): HardState => ({ term: 1, vote: 1n, commit });

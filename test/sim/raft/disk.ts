@@ -5,7 +5,7 @@
 import type { ConfState } from "#raft/conf.ts";
 import { MemoryStorage } from "#raft/memory-storage.ts";
 import type { Entry, HardState, Snapshot } from "#raft/message.ts";
-import type { Random } from "./random.ts";
+import type { Random } from "../random.ts";
 
 /** A record is written atomically. */
 interface DiskRecord {
