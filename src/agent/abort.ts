@@ -1,7 +1,7 @@
 /** Ties work, connections and pauses to an AbortSignal, so that nothing outlives the step that started it. */
 import { setMaxListeners } from "node:events";
 import { pause } from "#client/registration/token-protocol.ts";
-import type { JoinClock } from "./rules/wait-log.ts";
+import type { Clock } from "./machine.ts";
 
 /** One shared abort reason, because creating an error for each scope would capture a stack trace that nobody reads. */
 const ENDED = new Error("the work has ended");
@@ -57,6 +57,6 @@ export function raceWithAbort<T>(work: Promise<T>, signal: AbortSignal): Promise
 }
 
 /** Returns the real clock. Its `sleep` rejects with the signal's reason. */
-export function createAbortableClock(signal: AbortSignal): JoinClock {
-  return { now: () => performance.now(), sleep: (ms) => pause(ms, signal) };
+export function createAbortableClock(signal: AbortSignal): Clock {
+  return { now: () => performance.now(), date: Date.now, sleep: (ms) => pause(ms, signal) };
 }

@@ -69,7 +69,7 @@ export function createMachine(
     member,
     agents: port.network,
     openMembers: (askAgent, signal) => openMemberNetwork(settings, askAgent, signal),
-    clock: (signal) => ({ ...createAbortableClock(signal), date: Date.now }),
+    clock: createAbortableClock,
   };
   return { machine, port };
 }

@@ -1,18 +1,19 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
+import { resizeToken } from "#client/signed/manage-token.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { toPrintable } from "#lib/terminal/printable.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
-import { createAbortableClock, withConnection } from "../abort.ts";
-import type { AgentNetwork } from "../machine.ts";
+import { withConnection } from "../abort.ts";
+import { type ClusterSearch, type LocatedCluster, locateCluster } from "../api/locate-cluster.ts";
+import type { AgentNetwork, Clock } from "../machine.ts";
 import { classifyClientFailure, type OperatorAccess, openMember } from "../member/cluster-access.ts";
 import { readCluster } from "../member/read-cluster.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
@@ -22,32 +23,56 @@ import type { LeaderSurvey } from "../rules/membership/decide-leave.ts";
 import { LEFT_KEY, LEFT_NAMES_KEY, withLeft, withLeftName } from "../rules/membership/join-record.ts";
 import { parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
-import { type Reporter, reportCluster } from "../token/report-cluster.ts";
+import { reportCluster } from "../token/report-cluster.ts";
 import { openReportMemory } from "../token/report-memory.ts";
-import { Departure, type DepartureEvents, type ShrinkingCluster } from "./departure.ts";
+import type { SignedTokenCalls } from "../token/token-reader.ts";
+import { Departure, type DepartureEvents, type LeaveRequest, type ShrinkingCluster } from "./departure.ts";
 import { MemberLink } from "./member-link.ts";
 import { StuckLeader } from "./stuck-leader.ts";
 
+/** While the command waits, it reads the token's size this often. */
+const SIZE_VALID_MS = 10_000;
+
 export interface Removal {
-  readonly token: Reporter["token"];
+  readonly token: SignedTokenCalls;
   /** Set if the discovery service must not be contacted. The members then report the change themselves. */
   readonly skipsReport?: boolean;
-  readonly cluster: ClusterMembers;
-  readonly access: OperatorAccess;
+  readonly cluster: Omit<LocatedCluster, "protections">;
+  readonly leader: ShrinkingCluster & Pick<LeaderCluster, "readCluster" | "close">;
   /** The advice to print if the members and the command reject each other's certificates. */
   readonly certificateAdvice: string;
   /** Aborts after `timeoutMs`. */
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
+  readonly clock: Clock;
+  readonly print: (line: string) => void;
   /** Prints a progress note, as opposed to the command's result. */
   readonly note: (text: string) => void;
 }
 
+/** Carries out `quorate leave`. @returns the other members if this one was already gone. */
+export function leaveCluster(
+  removal: Removal,
+  search: ClusterSearch,
+  { force, ...member }: Omit<LeaveRequest, "readSize"> & { readonly force: boolean },
+): Promise<readonly ReportedMember[] | undefined> {
+  const readSize = force ? undefined : followSize(search, removal.cluster);
+  return removeMembers(removal, (departure) => departure.leave({ ...member, readSize }));
+}
+
+/** Lowers the token's size and removes the surplus members. */
+export function shrinkCluster(removal: Removal, size: number): Promise<void> {
+  return removeMembers(removal, async (departure) => {
+    // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
+    await departure.surveyLeader();
+    await resizeToken(removal.token, size, true);
+    await departure.shrink(size);
+  });
+}
+
 /** @throws EnvironmentError timeout, or the errors of `work`. */
-export function removeMembers<T>(removal: Removal, work: (departure: Departure) => Promise<T>): Promise<T> {
-  const { token, signal, timeoutMs, note } = removal;
-  const cluster = new LeaderCluster(removal.cluster, removal.access);
-  const print = (line: string): void => void process.stdout.write(`${toPrintable(line)}\n`);
+function removeMembers<T>(removal: Removal, work: (departure: Departure) => Promise<T>): Promise<T> {
+  const { token, leader, clock, signal, timeoutMs, print, note } = removal;
   let reason: EnvironmentError | undefined;
   let hasRemoved = false;
   const events: DepartureEvents = {
@@ -66,9 +91,9 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
       print(`Removed ${formatMemberLabel(member)}`);
     },
   };
-  return withConnection(cluster, signal, async () => {
+  return withConnection(leader, signal, async () => {
     try {
-      return await work(new Departure(cluster, createAbortableClock(signal), events, timeoutMs));
+      return await work(new Departure(leader, clock, events, timeoutMs));
     } catch (error) {
       if (!signal.aborted) throw error;
       const advice =
@@ -81,13 +106,12 @@ export function removeMembers<T>(removal: Removal, work: (departure: Departure) 
         advice,
       });
     } finally {
-      const read = (): ReturnType<typeof readCluster> => readCluster(cluster.link.connection);
       if (hasRemoved && !removal.skipsReport)
         await reportCluster({
           token,
-          readCluster: read,
+          readCluster: () => leader.readCluster(),
           memory: openReportMemory(token.key.token),
-          date: Date.now,
+          date: clock.date,
         }).catch((error: unknown) =>
           note(`the token lists the change only after the members' next report: ${getErrorMessage(error)}`),
         );
@@ -169,6 +193,10 @@ export class LeaderCluster implements ShrinkingCluster {
   async isMarkedLeft(name: string): Promise<boolean> {
     const values = [await this.link.get(LEFT_KEY), await this.link.get(LEFT_NAMES_KEY)];
     return values.some((value) => value.split(" ").includes(encodeURIComponent(name)));
+  }
+
+  readCluster(): ReturnType<typeof readCluster> {
+    return readCluster(this.link.connection);
   }
 
   close(): void {
@@ -262,12 +290,33 @@ export class LeaderCluster implements ShrinkingCluster {
 }
 
 /**
+ * Returns a function that gives the cluster's last known size. It refreshes the size in the background, so that a slow
+ * service does not delay later steps.
+ */
+function followSize(search: ClusterSearch, first: Removal["cluster"]): () => Promise<number | undefined> {
+  const { agents, signal } = search;
+  let size = confirmSize(agents.network, first, signal);
+  let readAtMs = performance.now();
+  const refresh = async (): Promise<void> => {
+    readAtMs = performance.now();
+    const found = await locateCluster(search).catch(() => undefined);
+    const confirmed =
+      found?.clusterId === first.clusterId ? await confirmSize(agents.network, found, signal) : undefined;
+    if (confirmed !== undefined) size = Promise.resolve(confirmed);
+  };
+  return () => {
+    if (performance.now() - readAtMs >= SIZE_VALID_MS) void refresh();
+    return size;
+  };
+}
+
+/**
  * Returns the size that `quorate leave` must maintain: the largest that the report or any member's agent knows. The
  * agents are asked because the service may show an old report with a smaller size. Never rejects.
  */
-export async function confirmSize(
+async function confirmSize(
   network: AgentNetwork,
-  cluster: ClusterMembers & { readonly size?: number | undefined },
+  cluster: Removal["cluster"],
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const querySize = async (address: string): Promise<number | undefined> => {

@@ -1,8 +1,8 @@
 /** `quorate leave`: removes a member on purpose. */
 
-import { type ClusterSearch, type LocatedCluster, locateCluster } from "#agent/api/locate-cluster.ts";
+import { locateCluster } from "#agent/api/locate-cluster.ts";
 import { readStateFile } from "#agent/member/data/state-file.ts";
-import { confirmSize, removeMembers } from "#agent/membership/remove-members.ts";
+import { leaveCluster } from "#agent/membership/remove-members.ts";
 import type { RememberedMember } from "#agent/rules/agent-state.ts";
 import { formatMemberLabel } from "#agent/rules/members.ts";
 import { isExpectedError, UsageError } from "#lib/errors.ts";
@@ -35,9 +35,6 @@ name is unknown; 2 bad usage.
 
 const OPEN_TOKEN =
   "this is the URL of an open token, which does not follow its cluster; get a join URL with `quorate adopt`, or use `etcdctl member remove`";
-
-/** While the command waits, it reads the token's size this often. */
-const SIZE_VALID_MS = 10_000;
 
 export const leave = defineCommand({
   flags: {
@@ -83,8 +80,7 @@ export const leave = defineCommand({
     };
     const cluster = await locateCluster(search);
     const removal = await openRemoval({ token, cluster, signal, skipsReport: !usesService }, values, local);
-    const readSize = values.force ? undefined : followSize(search, cluster);
-    const others = await removeMembers(removal, (departure) => departure.leave({ name, isOwn, readSize }));
+    const others = await leaveCluster(removal, search, { name, isOwn, force: values.force });
     if (others !== undefined) {
       const line = `${name} is not a member any more; the cluster has ${others.map(formatMemberLabel).toSorted().join(", ")}`;
       process.stdout.write(`${toPrintable(line)}\n`);
@@ -92,27 +88,6 @@ export const leave = defineCommand({
     return 0;
   },
 });
-
-/**
- * Returns a function that gives the cluster's last known size. It refreshes the size in the background, so that a slow
- * service does not delay later steps.
- */
-function followSize(search: ClusterSearch, first: LocatedCluster): () => Promise<number | undefined> {
-  const { agents, signal } = search;
-  let size = confirmSize(agents.network, first, signal);
-  let readAtMs = performance.now();
-  const refresh = async (): Promise<void> => {
-    readAtMs = performance.now();
-    const found = await locateCluster(search).catch(() => undefined);
-    const confirmed =
-      found?.clusterId === first.clusterId ? await confirmSize(agents.network, found, signal) : undefined;
-    if (confirmed !== undefined) size = Promise.resolve(confirmed);
-  };
-  return () => {
-    if (performance.now() - readAtMs >= SIZE_VALID_MS) void refresh();
-    return size;
-  };
-}
 
 /**
  * Reads this machine's member from the agent's state. With --name, an unreadable state is fine, because it would only

@@ -1,11 +1,12 @@
 /** `quorate resize`: changes the size of a signed token, and removes the surplus members. */
 
-import type { Removal } from "#agent/membership/remove-members.ts";
+import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import { toPageUrl } from "#client/signed/join-url.ts";
 import { OPEN_TOKEN_SIZE, resizeToken } from "#client/signed/manage-token.ts";
 import { countReportedVoters } from "#client/signed/next-report.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
+import type { Report } from "#wire/signed/messages.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "../support/open-signed-token.ts";
 import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";
@@ -42,30 +43,28 @@ export const resize = defineCommand({
     const page = toPageUrl(joinUrl);
     const signal = createDeadline(values.timeout, () => `the discovery service at ${page}`);
     const token = openSignedToken(joinUrl, values, OPEN_TOKEN_SIZE, { signal });
-    const { report } = await token.read();
-    const shrinks = report !== undefined && report.members.length > size;
-    if (shrinks) {
+    const missing = await resizeCluster(token, size, async (cluster) => {
       if (!typed.has("join-url")) printNote(`shrinking the cluster of ${page}`);
+      // The imports are dynamic, so that growing a cluster does not load the member API.
       const { openRemoval } = await import("../support/open-removal.ts");
-      await shrink(await openRemoval({ token, cluster: report, signal }, values), size);
-    }
-    const missing = shrinks ? 0 : size - countReportedVoters(await resizeToken(token, size));
+      const { shrinkCluster } = await import("#agent/membership/remove-members.ts");
+      await shrinkCluster(await openRemoval({ token, cluster, signal }, values), size);
+    });
     const next = missing > 0 ? `; start ${plural(missing, "more machine")} with \`quorate join\`` : "";
     process.stdout.write(`The token is now for ${plural(size, "member")}${next}\n`);
     return 0;
   },
 });
 
-/**
- * Lowers the token's size and removes the surplus members. The import is dynamic, so that growing a cluster does
- * not load the member API.
- */
-async function shrink(removal: Removal, size: number): Promise<void> {
-  const { removeMembers } = await import("#agent/membership/remove-members.ts");
-  await removeMembers(removal, async (departure) => {
-    // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
-    await departure.surveyLeader();
-    await resizeToken(removal.token, size, true);
-    await departure.shrink(size);
-  });
+/** Changes the token's size, or calls `shrink` if there are too many members. @returns how many voters are missing. */
+export async function resizeCluster(
+  token: SignedTokenCalls,
+  size: number,
+  shrink: (cluster: Report) => Promise<void>,
+): Promise<number> {
+  const { report } = await token.read();
+  const hasSurplus = report !== undefined && report.members.length > size;
+  if (!hasSurplus) return size - countReportedVoters(await resizeToken(token, size));
+  await shrink(report);
+  return 0;
 }

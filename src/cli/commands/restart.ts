@@ -70,7 +70,7 @@ export const restart = defineCommand({
         network: agents.network,
         addresses: agents.addresses,
         signal,
-        clock: { ...createAbortableClock(signal), date: Date.now },
+        clock: createAbortableClock(signal),
         readHints: () => readAllHints(agents),
         timeoutMs: values.timeout,
         minReadyMs: values.minReady,

@@ -1,12 +1,14 @@
 /** Prepares `quorate leave` or a shrink for a cluster whose members are known. */
 
+import { createAbortableClock } from "#agent/abort.ts";
 import type { LocalAgent } from "#agent/api/local-agent.ts";
 import { listClientUrls } from "#agent/api/locate-cluster.ts";
 import { explainCertificates, openMemberAccess } from "#agent/api/operator-access.ts";
 import { type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
-import type { Removal } from "#agent/membership/remove-members.ts";
+import { LeaderCluster, type Removal } from "#agent/membership/remove-members.ts";
 import { isSecure } from "#agent/rules/contact.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
 import { printNote } from "./command.ts";
 
 /** Opens the access to the members. @throws UsageError, or EnvironmentError for an unusable file. */
@@ -16,13 +18,15 @@ export async function openRemoval(
   local?: LocalAgent,
 ): Promise<Removal> {
   const access = await openMemberAccess(target.token.key, values, local);
+  // Members without TLS cannot be verified with the derived CA, so sending them a password needs the operator's consent.
+  const hasTls = listClientUrls(target.cluster).some(isSecure);
   return {
     ...target,
-    // Members without TLS cannot be verified with the derived CA, so sending them a password needs the operator's
-    // consent.
-    access: listClientUrls(target.cluster).some(isSecure) ? access : openOperatorAccess(values),
+    leader: new LeaderCluster(target.cluster, hasTls ? access : openOperatorAccess(values)),
     certificateAdvice: explainCertificates(access),
     timeoutMs: values.timeout,
+    clock: createAbortableClock(target.signal),
+    print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
     note: printNote,
   };
 }

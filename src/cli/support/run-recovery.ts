@@ -86,7 +86,7 @@ export async function runRecovery(
         network,
         addresses,
         signal,
-        clock: { ...createAbortableClock(signal), date: Date.now },
+        clock: createAbortableClock(signal),
         readHints: () => readAllHints(agents),
         attemptId: randomBytes(16).toString("hex"),
         waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,

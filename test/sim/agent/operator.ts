@@ -1,23 +1,22 @@
 /** A person at a laptop, who runs the real commands. */
 
-import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
+import { locateCluster } from "#agent/api/locate-cluster.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
 import type { AgentNetwork } from "#agent/machine.ts";
-import { Departure } from "#agent/membership/departure.ts";
-import { confirmSize } from "#agent/membership/remove-members.ts";
+import { leaveCluster, type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
 import { RecoveryBlockedError, recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import { restartCluster } from "#agent/restart-cluster.ts";
 import type { CollectedBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
-import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import type { MachineSurvey, SilentMember } from "#agent/rules/machine-survey.ts";
+import type { SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "#agent/rules/recovery/plan-recovery.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import type { RestartRequest } from "#agent/rules/restart.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
-import { resizeToken } from "#client/signed/manage-token.ts";
+import { resizeCluster } from "#cli/commands/resize.ts";
+import { readAllHints, type SurveyAccess, surveyAgents } from "#cli/support/survey-agents.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
@@ -48,8 +47,6 @@ interface LeaveFlags {
 interface RestartFlags extends Partial<RestartRequest> {
   readonly timeoutMs?: number;
 }
-
-type Location = ClusterMembers & { readonly size?: number | undefined };
 
 export interface CommandResult {
   readonly output: string;
@@ -86,9 +83,9 @@ export class Operator implements Computer {
     const world = this.#world;
     let output = "";
     const error = await this.#run(`recover ${JSON.stringify(request)}`, async (process) => {
-      const agents = world.network.openAgents(process);
+      const agents = this.#openAgents(process, machines);
       const connect: AgentNetwork["connect"] = (address, signal) => {
-        const agent = agents.connect(address, signal);
+        const agent = agents.network.connect(address, signal);
         return {
           ...agent,
           recover(order) {
@@ -103,18 +100,17 @@ export class Operator implements Computer {
           },
         };
       };
-      const token = world.service.connect(process);
       await recoverCluster(
         {
-          network: { ...agents, connect },
+          network: { ...agents.network, connect },
           clock: process.clock(),
           signal: new AbortController().signal,
           print: (line) => {
             output += `${line}\n`;
-            if (line !== "") world.note(`${this.name}: ${line}`);
+            if (line !== "") this.#note(line);
           },
-          readHints: () => (machines.length === 0 ? readHints(token) : Promise.resolve({ contacts: [] })),
-          addresses: machines.map(({ agentAddress }) => agentAddress),
+          readHints: () => readAllHints(agents),
+          addresses: agents.addresses,
           attemptId,
           waitMs: 3000,
           confirmGone: (member) => Promise.resolve(confirmGone?.(member) ?? false),
@@ -140,7 +136,10 @@ export class Operator implements Computer {
   /** `quorate status`. With `machines`, it does not ask the service. */
   async status(machines: readonly Host[] = []): Promise<ClusterVerdict> {
     const process = new Process(this.#world, this);
-    const { survey, hints } = await this.#survey(process, machines);
+    const { survey, hints } = await surveyAgents(
+      this.#openAgents(process, machines),
+      new AbortController().signal,
+    );
     process.kill();
     return assessCluster(survey, hints);
   }
@@ -151,9 +150,10 @@ export class Operator implements Computer {
     const check = watchRequest(world);
     let result: CollectedBackups = { backups: [], warnings: [] };
     await this.#run("backup now", async (process) => {
-      const { survey, hints } = await this.#survey(process, []);
       const { signal } = new AbortController();
-      result = await backUpNow(world.network.openAgents(process), toClusterStatus(survey, hints), signal);
+      const agents = this.#openAgents(process);
+      const { survey, hints } = await surveyAgents(agents, signal);
+      result = await backUpNow(agents.network, toClusterStatus(survey, hints), signal);
     });
     for (const backup of result.backups) check(backup);
     return result;
@@ -167,18 +167,18 @@ export class Operator implements Computer {
     const world = this.#world;
     let output = "";
     const error = await this.#run(`restart ${JSON.stringify(request)}`, async (process) => {
-      const token = world.service.connect(process);
+      const agents = this.#openAgents(process);
       await restartCluster(
         {
-          network: world.network.openAgents(process),
+          network: agents.network,
           clock: process.clock(),
           signal: new AbortController().signal,
           print: (line) => {
             output += `${line}\n`;
-            if (line !== "") world.note(`${this.name}: ${line}`);
+            if (line !== "") this.#note(line);
           },
-          readHints: () => readHints(token),
-          addresses: [],
+          readHints: () => readAllHints(agents),
+          addresses: agents.addresses,
           timeoutMs,
           minReadyMs: 2000,
           confirmPlan: () => Promise.resolve(),
@@ -195,12 +195,18 @@ export class Operator implements Computer {
   /** `quorate leave`. With a machine, it asks that machine's agent instead of the service. */
   leave(name: string, { force = false, machine }: LeaveFlags = {}): Promise<CommandResult["error"]> {
     return this.#run(`leave ${name}${force ? " --force" : ""}`, async (process) => {
-      const cluster = await this.#locate(process, machine);
-      if (cluster === undefined) return;
-      const agents = this.#world.network.openAgents(process);
-      const readSize = force ? undefined : () => confirmSize(agents, cluster, new AbortController().signal);
+      const signal = createDeadline(process);
+      const agents = this.#openAgents(process, machine && [machine]);
+      const { token, usesService } = agents;
+      const search = { token: usesService ? token : undefined, agents, signal, waitMs: 0, note: this.#note };
+      const cluster = await locateCluster(search);
       const check = { size: 0, keptSize: force ? undefined : cluster.size };
-      await this.#depart(process, cluster, check, (departure) => departure.leave({ name, readSize }));
+      const removal = this.#openRemoval(
+        process,
+        { token, cluster, signal, skipsReport: !usesService },
+        check,
+      );
+      await leaveCluster(removal, search, { name, force });
     });
   }
 
@@ -210,10 +216,11 @@ export class Operator implements Computer {
     world.size = size;
     world.sizeMax = Math.max(world.sizeMax, size);
     return this.#run(`resize ${size}`, async (process) => {
-      await resizeToken(world.service.connect(process), size, true);
-      const cluster = await this.#locate(process, undefined);
-      if (cluster !== undefined)
-        await this.#depart(process, cluster, { size }, (departure) => departure.shrink(size));
+      const signal = createDeadline(process);
+      const token = world.service.connect(process);
+      await resizeCluster(token, size, (cluster) =>
+        shrinkCluster(this.#openRemoval(process, { token, cluster, signal }, { size }), size),
+      );
     });
   }
 
@@ -227,62 +234,50 @@ export class Operator implements Computer {
     );
   }
 
-  async #survey(
-    process: Process,
-    machines: readonly Host[],
-  ): Promise<{ survey: MachineSurvey; hints: MachineHints }> {
+  /** @param machines The values of `--machine`. */
+  #openAgents(process: Process, machines: readonly Host[] = []): SurveyAccess {
     const { service, network } = this.#world;
-    const hints = machines.length === 0 ? await readHints(service.connect(process)) : { contacts: [] };
-    const survey = await findMachines({
+    return {
       network: network.openAgents(process),
       addresses: machines.map(({ agentAddress }) => agentAddress),
-      contacts: hints.contacts,
-      date: process.clock().date,
-      signal: new AbortController().signal,
-    });
-    return { survey, hints };
+      local: undefined,
+      token: service.connect(process),
+      previousToken: undefined,
+      usesService: machines.length === 0,
+    };
   }
+
+  readonly #note = (text: string): void => this.#world.note(`${this.name}: ${text}`);
 
   #drawAttemptId(): string {
     return `${this.#world.random.below(10)}${this.#world.createId()}`.padEnd(32, "0");
   }
 
-  async #locate(process: Process, machine: Host | undefined): Promise<Location | undefined> {
-    const { service, network } = this.#world;
-    if (machine === undefined) return (await service.connect(process).read()).report;
-    const agent = network.openAgents(process).connect(machine.agentAddress, new AbortController().signal);
-    const { member, size } = await agent.status();
-    return member?.cluster && { ...member.cluster, size };
-  }
-
-  async #depart(
+  #openRemoval(
     process: Process,
-    cluster: Location,
+    target: Pick<Removal, "token" | "cluster" | "signal" | "skipsReport">,
     check: Parameters<typeof watchDeparture>[0],
-    work: (departure: Departure) => Promise<unknown>,
-  ): Promise<void> {
+  ): Removal {
     const { states, time } = this.#world;
-    const client = new ClusterClient(process, {
-      id: cluster.clusterId,
-      peerUrls: cluster.members.flatMap(({ peerUrls }) => peerUrls),
-    });
-    client.checkRemoval = watchDeparture(check, time.now + DEPARTURE_MS / 2);
-    const events = {
-      onWait: ({ problem }: EnvironmentError) => {
-        if (problem.includes("would have the data")) states.add("leave held");
-      },
-      onLeaderMoved: () => states.add("leader moved"),
-      onRemoved: () => states.add("left"),
+    const { cluster, signal } = target;
+    const location = { id: cluster.clusterId, peerUrls: cluster.members.flatMap(({ peerUrls }) => peerUrls) };
+    const leader = new ClusterClient(process, location, signal);
+    leader.checkRemoval = watchDeparture(check, time.now + DEPARTURE_MS / 2);
+    const print = (line: string): void => {
+      this.#note(line);
+      if (line.includes("would have the data")) states.add("leave held");
+      if (line.startsWith("Moved the leadership")) states.add("leader moved");
+      if (line.startsWith("Removed")) states.add("left");
     };
-    process.after(DEPARTURE_MS, () => process.kill());
-    await work(new Departure(client, process.clock(), events, DEPARTURE_MS));
+    const clock = process.clock(signal);
+    return { ...target, leader, clock, timeoutMs: DEPARTURE_MS, certificateAdvice: "", print, note: print };
   }
 
   async #run(command: string, work: (process: Process) => Promise<unknown>): Promise<CommandResult["error"]> {
     const world = this.#world;
     const process = new Process(world, this);
     this.#process = process;
-    world.note(`${this.name}: $ ${command}`);
+    this.#note(`$ ${command}`);
     const killed = new Promise(
       (_, reject) => void process.onExit.add(() => reject(new EnvironmentError("timeout", "interrupted"))),
     );
@@ -292,10 +287,17 @@ export class Operator implements Computer {
     } catch (error) {
       if (!isExpectedError(error)) throw error;
       if (error.code === "removal_refused") world.states.add("leave rejected");
-      world.note(`${this.name}: ${error.message}`);
+      this.#note(error.message);
       return error;
     } finally {
       process.kill();
     }
   }
+}
+
+/** `--timeout` of `quorate leave` and `quorate resize`, in virtual time. */
+function createDeadline(process: Process): AbortSignal {
+  const deadline = new AbortController();
+  process.after(DEPARTURE_MS, () => deadline.abort(new EnvironmentError("timeout", "not finished in time")));
+  return deadline.signal;
 }

@@ -8,6 +8,7 @@ import type { LeaderSurvey } from "#agent/rules/membership/decide-leave.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/membership/survey.ts";
+import type { ReportFacts } from "#client/signed/next-report.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
@@ -97,6 +98,16 @@ export class ClusterClient implements OpenCluster, ShrinkingCluster {
         receivedBytes: toPeerTraffic(leader.status)?.receivedBytes,
       };
     });
+  }
+
+  readCluster(): Promise<ReportFacts> {
+    return this.#call(({ id, data: { cluster, last } }) => ({
+      clusterId: cluster.id,
+      members: last.members,
+      isLeader: true,
+      leader: id,
+      alarms: cluster.alarms,
+    }));
   }
 
   tryLock(): Promise<JoinLock | undefined> {
