@@ -2,17 +2,30 @@
 
 import { isExpectedError } from "#lib/errors.ts";
 import type { AskAgent, Machine } from "./machine.ts";
+import type { BackupSettings } from "./member/settings/agent-settings.ts";
 import type { AgentState } from "./rules/agent-state.ts";
-import type { BackupIo } from "./rules/backups/backup-schedule.ts";
+import type { BackupTurn } from "./rules/backups/backup-schedule.ts";
 import type { ChainProgress, ChainStart } from "./rules/backups/pieces.ts";
-import type { RetentionFacts } from "./rules/backups/retention.ts";
+import type { PruneOrder } from "./rules/backups/retention.ts";
 import { type Contact, toContact } from "./rules/contact.ts";
 import type { Lineage } from "./rules/lineage.ts";
-import type { MachineFault, MachineStatus, MemberIds } from "./rules/machine-status.ts";
+import type { ListedBackup, MachineFault, MachineStatus, MemberIds } from "./rules/machine-status.ts";
 import { sharesUrl } from "./rules/members.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
-export interface ChainIo {
+/** A connection to this machine's member. */
+export interface BackupMember {
+  /** Returns a function that ends the turn, or undefined if another member holds it. */
+  takeTurn(): Promise<(() => Promise<void>) | undefined>;
+  /** A linearizable read. */
+  readHead(): Promise<{ readonly revision: number; readonly term: number }>;
+}
+
+/** The I/O of a running member's backups. Apart from `withMember`, each method runs one of the backup jobs. */
+export interface BackupWorker extends Pick<BackupTurn, "save"> {
+  withMember<T>(work: (member: BackupMember) => Promise<T>): Promise<T>;
+  list(query: { readonly clusterId: string; readonly limit: number }): Promise<readonly ListedBackup[]>;
+  prune(order: PruneOrder): Promise<void>;
   /** Stores pieces until the signal aborts, or until it rejects because the chain cannot go on. */
   record(
     start: ChainStart,
@@ -21,17 +34,9 @@ export interface ChainIo {
   ): Promise<never>;
 }
 
-export interface BackupOptions extends MemberIds {
-  /** `--backup-interval` */
-  readonly intervalMs: number;
-  /** `--backup-piece-interval`, or 0 without continuous backup. */
-  readonly pieceIntervalMs: number;
-}
-
-/** `MachineBackups` implements and explains these methods. */
+/** `MachineBackups` implements and explains this method. */
 export interface BackupKeeper {
-  run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void>;
-  readRetentionFacts(): Promise<RetentionFacts>;
+  run(worker: BackupWorker, options: BackupSettings & MemberIds, signal: AbortSignal): Promise<void>;
 }
 
 export interface AgentContext {

@@ -218,14 +218,16 @@ export interface BackupStoreAccess {
   /** A directory, `s3://BUCKET/PREFIX` or `rclone:REMOTE:PATH`. */
   readonly location: string;
   readonly keys: BackupKeys;
+  /** The simulator sets this, so that the jobs use its destination instead of opening `location`. */
+  readonly destination?: Destination;
 }
 
 /**
  * Opens a cluster's backups from plain data, which a child process can receive. It contacts no destination and creates
  * no file.
  */
-export async function openStore({ location, keys }: BackupStoreAccess): Promise<BackupStore> {
-  return new BackupStore(await openDestination(location), createEncryptedFormat(keys));
+export async function openStore({ location, keys, destination }: BackupStoreAccess): Promise<BackupStore> {
+  return new BackupStore(destination ?? (await openDestination(location)), createEncryptedFormat(keys));
 }
 
 /**

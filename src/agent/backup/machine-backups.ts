@@ -1,18 +1,30 @@
 /** Runs a machine's backup schedule and its chains while its member runs, and keeps the backup status in the agent's state. */
-import { RefusedError, toProblem } from "#lib/errors.ts";
+
+import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { withScope } from "../abort.ts";
-import type { AgentContext, BackupKeeper, BackupOptions, ChainIo, StateStore } from "../agent-context.ts";
+import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../agent-context.ts";
+import type { BackupSettings } from "../member/settings/agent-settings.ts";
 import type { BackupRequest } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
-import { type BackupIo, BackupSchedule } from "../rules/backups/backup-schedule.ts";
+import type { BackupInfo } from "../rules/backups/backup-info.ts";
+import { type BackupIo, BackupSchedule, type BackupTurn } from "../rules/backups/backup-schedule.ts";
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
-import type { ListedBackup, MachineStatus } from "../rules/machine-status.ts";
+import type { ListedBackup, MachineStatus, MemberIds } from "../rules/machine-status.ts";
 import { ChainKeeper } from "./pieces/chain-keeper.ts";
+import { explainSnapshotError } from "./save-snapshot.ts";
 
-type Local = Pick<AgentContext, "machine" | "token" | "askAgent" | "lineage" | "setFault"> & {
-  readonly store: Pick<StateStore, "current" | "remember">;
-};
+/**
+ * A member that waits for its turn or for a quorum reuses its listing for this long, because each listing starts a
+ * process.
+ */
+const LISTING_KEPT_MS = 60_000;
+/** The schedule looks only at the newest backups. */
+const LISTED_MAX = 1000;
+
+type Local = Omit<AgentContext, "backups"> & { readonly store: Pick<StateStore, "current" | "remember"> };
+type BackupOptions = BackupSettings & MemberIds;
 
 export class MachineBackups implements BackupKeeper {
   readonly #local: Local;
@@ -52,12 +64,12 @@ export class MachineBackups implements BackupKeeper {
    * Runs the backup schedule until the signal aborts, and rejects with its reason. Without `--backup-to`, it returns at
    * once.
    */
-  async run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void> {
+  async run(worker: BackupWorker, options: BackupOptions, signal: AbortSignal): Promise<void> {
     // If one of the two loops fails, end the other and its chains, because the caller starts both again.
-    await withScope(signal, (scope) => this.#run(io, options, scope));
+    await withScope(signal, (scope) => this.#run(worker, options, scope));
   }
 
-  async #run(io: BackupIo & ChainIo, options: BackupOptions, signal: AbortSignal): Promise<void> {
+  async #run(worker: BackupWorker, options: BackupOptions, signal: AbortSignal): Promise<void> {
     const { clusterId, intervalMs } = options;
     const { machine, store, token, setFault } = this.#local;
     if (machine.policy.declinesBackups) store.remember((state) => ({ ...state, backup: undefined }));
@@ -74,7 +86,8 @@ export class MachineBackups implements BackupKeeper {
     };
     // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);
-    const chains = this.#createChainKeeper(io, options, signal);
+    const chains = this.#createChainKeeper(worker, options, signal);
+    const io = new ScheduleIo(this.#local, worker, options);
     const schedule = new BackupSchedule(io, {
       clusterId,
       intervalMs,
@@ -95,13 +108,17 @@ export class MachineBackups implements BackupKeeper {
     await Promise.all([schedule.run(), chains?.run(schedule.wake)]);
   }
 
-  #createChainKeeper(io: ChainIo, options: BackupOptions, signal: AbortSignal): ChainKeeper | undefined {
+  #createChainKeeper(
+    worker: BackupWorker,
+    options: BackupOptions,
+    signal: AbortSignal,
+  ): ChainKeeper | undefined {
     const { memberId, intervalMs: backupIntervalMs, pieceIntervalMs: intervalMs } = options;
     // Pieces add nothing if full backups are just as frequent.
     if (intervalMs === 0 || intervalMs >= backupIntervalMs) return undefined;
     const { machine, store, askAgent } = this.#local;
     const listOthers = () => store.current.member?.members.filter(({ id }) => id !== memberId) ?? [];
-    return new ChainKeeper(io, {
+    return new ChainKeeper(worker, {
       intervalMs,
       backupIntervalMs,
       clock: machine.clock(signal),
@@ -131,27 +148,118 @@ export class MachineBackups implements BackupKeeper {
     }
   }
 
-  /**
-   * Returns the facts that backup retention needs. It also asks the other members for their held backups, because at
-   * first only the chosen machine knows of a restore.
-   */
-  async readRetentionFacts(): Promise<RetentionFacts> {
-    const { askAgent, lineage, store, machine } = this.#local;
-    const members = store.current.member?.members ?? [];
-    const statuses = await Promise.all(members.map((member) => askAgent(member)));
-    const now = machine.clock(new AbortController().signal).date();
-    return {
-      endedIds: lineage()?.replaces.flatMap(({ clusterId, isFinal }) => (isFinal ? [clusterId] : [])) ?? [],
-      heldNames: [
-        ...listHeldBackups(store.current, now).map(({ name }) => name),
-        ...statuses.flatMap((status) => status?.heldBackups ?? []),
-      ],
-    };
-  }
-
   #recall(clusterId: string | undefined): AgentState["backup"] {
     const { store, token } = this.#local;
     const { backup } = store.current;
     return backup?.clusterId === clusterId && backup?.token === token.name ? backup : undefined;
   }
+}
+
+/** Carries out the schedule's steps with a worker. */
+class ScheduleIo implements BackupIo {
+  readonly #local: Local;
+  readonly #worker: BackupWorker;
+  readonly #options: BackupOptions;
+  #listing: { readonly backups: readonly ListedBackup[]; readonly untilMs: number } | undefined;
+
+  constructor(local: Local, worker: BackupWorker, options: BackupOptions) {
+    this.#local = local;
+    this.#worker = worker;
+    this.#options = options;
+  }
+
+  async list(): Promise<readonly ListedBackup[]> {
+    if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
+      return this.#listing.backups;
+    const backups = await this.#worker.list({ clusterId: this.#options.clusterId, limit: LISTED_MAX });
+    this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
+    return backups;
+  }
+
+  async inTurn<T>(work: (turn: BackupTurn) => Promise<T>, isLate: boolean): Promise<T | undefined> {
+    const { clusterId } = this.#options;
+    try {
+      const generation = this.#local.generation();
+      // The generation is unknown until the cluster has a report. A new cluster gets one soon, so throw an error that
+      // makes the schedule wait.
+      if (generation === undefined)
+        throw new EnvironmentError(
+          "cluster_unavailable",
+          "this member has not yet seen a report of its cluster at the discovery service",
+        );
+      return await this.#worker.withMember(async (member) => {
+        const release = await member.takeTurn();
+        if (release === undefined && !isLate) return undefined;
+        // The member that had the turn before may have added a backup.
+        this.#listing = undefined;
+        const turn: BackupTurn = {
+          async position() {
+            const { revision, term } = await member.readHead();
+            return { clusterId, generation, revision, lastEntry: { term, index: 0 } };
+          },
+          save: (info, onSnapshot) => this.#save(info, onSnapshot),
+        };
+        try {
+          return await work(turn);
+        } finally {
+          await release?.();
+        }
+      });
+    } catch (error) {
+      throw explain(error);
+    }
+  }
+
+  async prune(saved: ListedBackup): Promise<void> {
+    const { keep } = this.#options;
+    if (keep === "all") return;
+    await this.#worker.prune({ saved: saved.name, keep, facts: await readRetentionFacts(this.#local) });
+  }
+
+  async #save(info: BackupInfo, onSnapshot: (time: number) => void): Promise<ListedBackup> {
+    const local = this.#local;
+    // A backup and a defragmentation must not overlap, because each checks the free space only for its own needs.
+    if (local.isDefragmenting)
+      throw new EnvironmentError("cluster_unavailable", "this member is being defragmented");
+    local.isSavingBackup = true;
+    try {
+      const saved = await this.#worker.save(info, onSnapshot);
+      // The listing from before the backup would make it look as if the backup had been deleted.
+      this.#listing &&= { ...this.#listing, backups: [saved, ...this.#listing.backups] };
+      local.machine.logger.info("saved a backup", { to: this.#options.to, name: saved.name });
+      return saved;
+    } finally {
+      local.isSavingBackup = false;
+    }
+  }
+}
+
+/**
+ * Returns the facts that backup retention needs. It also asks the other members for their held backups, because at
+ * first only the chosen machine knows of a restore.
+ */
+async function readRetentionFacts({ askAgent, lineage, store, machine }: Local): Promise<RetentionFacts> {
+  const members = store.current.member?.members ?? [];
+  const statuses = await Promise.all(members.map((member) => askAgent(member)));
+  const now = machine.clock(new AbortController().signal).date();
+  return {
+    endedIds: lineage()?.replaces.flatMap(({ clusterId, isFinal }) => (isFinal ? [clusterId] : [])) ?? [],
+    heldNames: [
+      ...listHeldBackups(store.current, now).map(({ name }) => name),
+      ...statuses.flatMap((status) => status?.heldBackups ?? []),
+    ],
+  };
+}
+
+/** Converts a failure to the errors of BackupIo. */
+function explain(cause: unknown): unknown {
+  if (hasCode(cause, "backup_failed") || hasCode(cause, "other_cluster")) return cause;
+  const isTemporary =
+    hasCode(cause, "cluster_unavailable") ||
+    hasCode(cause, "learner_not_ready") ||
+    (cause instanceof EtcdError && cause.outcome !== "rejected" && !cause.is("corrupt"));
+  const error = explainSnapshotError(cause);
+  return isTemporary
+    ? new EnvironmentError("cluster_unavailable", error.problem, { advice: error.advice, cause })
+    : error;
 }

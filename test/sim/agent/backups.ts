@@ -1,11 +1,12 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule, chains and retention that keep them. */
 
-import type { AgentContext, ChainIo } from "#agent/agent-context.ts";
+import type { AgentContext, BackupMember, BackupWorker } from "#agent/agent-context.ts";
+import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
+import { listBackups, pruneBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { MachineBackups } from "#agent/backup/machine-backups.ts";
 import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
-import { type BackupIo, type BackupTurn, selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
-import { type RetentionFacts, selectExpired } from "#agent/rules/backups/retention.ts";
+import type { PruneOrder } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -15,9 +16,11 @@ import { checkChainRemoval, checkChainsExpire, checkRemoval } from "./checkers/r
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
-import type { Piece } from "./pieces.ts";
+import { KEYS, LOCATION, type Piece } from "./pieces.ts";
 import type { Process } from "./process.ts";
 import { Chain, type Upload } from "./record-chain.ts";
+
+const FORMAT = createEncryptedFormat(KEYS);
 
 export interface Backup {
   readonly listed: ListedBackup;
@@ -39,21 +42,23 @@ export function storeBackup(
 ): Backup {
   const { world, backups = [] } = host;
   if (host.has("bucketReadOnly") || world.shouldInject("failedUpload", 250))
-    throw new BackupError("store a backup", "s3://private denies it");
+    throw new BackupError("store a backup", `${LOCATION} denies it`);
   const { term, index } = last;
-  const listed = {
-    name: `backup-${world.createId()}`,
+  const info = {
     time,
     clusterId: cluster.id,
     generation,
     revision,
     lastEntry: { term, index },
     isOfStoppedMember,
-    bytes: 35e6,
   };
-  const backup = { listed, cluster, last, storedAtMs: world.time.now, isDamaged: false };
+  const listed = { ...info, name: FORMAT.formatName(info), bytes: 35e6 };
+  // Two backups of one state within a second get the same name, so the second overwrites the first.
+  const overwritten = backups.find((each) => each.listed.name === listed.name);
+  const backup = overwritten ?? { listed, cluster, last, storedAtMs: world.time.now, isDamaged: false };
   write(() => {
-    backups.push(backup);
+    backup.isDamaged = false;
+    if (overwritten === undefined) backups.push(backup);
     world.getPieces(backups).noteStored(cluster.id, last.revision);
     world.storedBackups.set(listed.name, last);
     host.note(`backs up ${cluster.id} at ${generation}/${term}/${index}`);
@@ -62,6 +67,7 @@ export function storeBackup(
   return backup;
 }
 
+/** Runs the agent's backups with a simulated member and destination. */
 export async function keepBackingUp(
   host: Host,
   process: Process,
@@ -74,8 +80,11 @@ export async function keepBackingUp(
   const { sleep, date } = process.clock(signal);
   const checker = new ScheduleChecker(member);
   let upload: Upload | undefined;
+  /** The backups that the machine could see when it last asked for the turn. */
+  let visible: readonly Backup[] = [];
 
-  const save = async (info: BackupInfo, onSnapshot: (time: number) => void, before: number) => {
+  const save = async (info: BackupInfo, onSnapshot: (time: number) => void) => {
+    const before = cluster.authRevision;
     await sleep(world.random.between(1, 200));
     const { committed: last, authRevision: saved } = cluster;
     const time = roundUpToSecond(date());
@@ -98,7 +107,22 @@ export async function keepBackingUp(
     }
   };
 
-  const port: BackupIo & ChainIo = {
+  const connection: BackupMember = {
+    takeTurn() {
+      if (cluster.backupTurn?.isAlive) {
+        world.states.add("backup turn contended");
+        return Promise.resolve(undefined);
+      }
+      cluster.backupTurn = process;
+      return Promise.resolve(() => {
+        cluster.backupTurn = undefined;
+        return Promise.resolve();
+      });
+    },
+    readHead: () => Promise.resolve(cluster.committed),
+  };
+
+  const worker: BackupWorker = {
     record(start, onProgress, scope) {
       const owner = { member, process, upload: must(upload, () => "a chain starts without a snapshot") };
       const chain = new Chain(owner, start, onProgress, scope);
@@ -106,45 +130,36 @@ export async function keepBackingUp(
       host.note(`starts a chain at revision ${start.revision}`);
       return chain.run();
     },
-    list: () => Promise.resolve(selectRelevant(listNewestFirst(host), cluster.id)),
-    async inTurn(work, isLate) {
+    async withMember(work) {
       await sleep(world.random.between(1, 300));
-      const generation = context.generation();
-      if (generation === undefined || !member.leader?.confirm())
-        throw new EnvironmentError("cluster_unavailable", "no leader");
-      const hasTurn = cluster.backupTurn?.isAlive !== true;
-      if (!hasTurn && !isLate) {
-        world.states.add("backup turn contended");
-        return undefined;
-      }
-      if (hasTurn) cluster.backupTurn = process;
-      const { committed: last, authRevision } = cluster;
-      const position = { clusterId: cluster.id, generation, revision: last.revision, lastEntry: last };
-      const visible = [...(host.visibleBackups ?? [])];
-      const turn: BackupTurn = {
-        position: () => Promise.resolve(position),
-        async save(info, onSnapshot) {
-          const isRequested = (host.agent?.backupRequests.size ?? 0) > 0;
-          const isRepair = !isRequested && hasTurn && checker.checkBackup(info, visible);
-          try {
-            const saved = await save(info, onSnapshot, authRevision);
-            if (isRepair) checker.noteRepair();
-            return saved;
-          } catch (error) {
-            if (!isRequested) process.after(1, () => signal.aborted || checkBackupFailure(host, context));
-            throw error;
-          }
-        },
-      };
-      return work(turn).finally(() => {
-        if (hasTurn) cluster.backupTurn = undefined;
-      });
+      if (!member.leader?.confirm()) throw new EnvironmentError("cluster_unavailable", "no leader");
+      visible = [...(host.visibleBackups ?? [])];
+      return work(connection);
     },
-    async prune(saved) {
-      if (host.backupKeep === "all") return;
-      const facts = await context.backups.readRetentionFacts();
+    list(query) {
+      const access = world.getPieces(host.backups ?? []).open({ backups: host.visibleBackups });
+      return listBackups({ ...access, ...query });
+    },
+    async save(info, onSnapshot) {
+      world.check(
+        !context.isDefragmenting,
+        "backup-runs-alone",
+        `${host.name} starts a backup during its defragmentation`,
+      );
+      const isRequested = (host.agent?.backupRequests.size ?? 0) > 0;
+      const isRepair = !isRequested && cluster.backupTurn === process && checker.checkBackup(info, visible);
+      try {
+        const saved = await save(info, onSnapshot);
+        if (isRepair) checker.noteRepair();
+        return saved;
+      } catch (error) {
+        if (!isRequested) process.after(1, () => signal.aborted || checkBackupFailure(host, context));
+        throw error;
+      }
+    },
+    async prune(order) {
       signal.throwIfAborted();
-      if (process.isAlive) await prune(host, cluster, saved, facts);
+      if (process.isAlive) await prune(host, cluster, order);
     },
   };
 
@@ -161,11 +176,8 @@ export async function keepBackingUp(
   };
   process.after(OBSERVE_MS, keepChecking);
   const { backupIntervalMs: intervalMs, pieceIntervalMs } = world.settings;
-  await backups.run(
-    port,
-    { clusterId: cluster.id, memberId: member.id, intervalMs, pieceIntervalMs },
-    signal,
-  );
+  const settings = { to: LOCATION, intervalMs, pieceIntervalMs, keep: host.backupKeep };
+  await backups.run(worker, { clusterId: cluster.id, memberId: member.id, ...settings }, signal);
 }
 
 /** Returns the time with which a backup is listed. No write in the backup is later than that. */
@@ -173,33 +185,32 @@ export function roundUpToSecond(time: number): number {
   return Math.ceil(time / 1000) * 1000;
 }
 
-function listNewestFirst(host: Host): ListedBackup[] {
-  return (host.visibleBackups ?? []).map(({ listed }) => listed).toSorted(compareNewestFirst);
-}
-
-/** The counterpart of the job `pruneBackups`. */
-async function prune(
-  host: Host,
-  cluster: Cluster,
-  saved: ListedBackup,
-  facts: RetentionFacts,
-): Promise<void> {
-  const { world, backups = [] } = host;
-  const listed = listNewestFirst(host);
-  if (!listed.includes(saved)) return;
-  const removed = selectExpired(listed, saved, host.backupKeep, facts);
-  for (const expired of removed) {
-    if (host.has("bucketKeepsAll")) throw new BackupError("remove an old backup", "s3://private denies it");
-    const at = backups.findIndex((backup) => backup.listed === expired);
-    for (const backup of backups.splice(at, 1)) checkRemoval(host, cluster, backup);
-  }
+/** Runs the real job, and checks what it removes and what it leaves. */
+async function prune(host: Host, cluster: Cluster, order: PruneOrder): Promise<void> {
+  const { world, backups = [], visibleBackups = [] } = host;
   const folder = world.getPieces(backups);
-  const remove = (pieces: readonly Piece[]): void => {
+  const before = visibleBackups.map(({ listed }) => listed).toSorted(compareNewestFirst);
+  const saved = before.find(({ name }) => name === order.saved);
+  const removed: ListedBackup[] = [];
+  const checkAccess = (): void => {
+    world.check(saved !== undefined, "last-backup-stays", `${host.name} prunes without its new backup`);
     if (host.has("bucketKeepsAll")) throw new Error("access is denied");
-    for (const { chain } of pieces.slice(0, 1)) checkChainRemoval(host, chain, saved);
+  };
+  const removeBackup = (name: string): void => {
+    checkAccess();
+    const backup = backups.find(({ listed }) => listed.name === name);
+    if (backup === undefined) return;
+    backups.splice(backups.indexOf(backup), 1);
+    removed.push(backup.listed);
+    checkRemoval(host, cluster, backup);
+  };
+  const removeChain = (pieces: readonly Piece[]): void => {
+    checkAccess();
+    const [first] = pieces;
+    if (first !== undefined && saved !== undefined) checkChainRemoval(host, first.chain, saved);
     for (const { name } of pieces) folder.pieces.delete(name);
   };
-  const pruned = { saved, removed, kept: listed.filter((backup) => !removed.includes(backup)) };
-  await folder.open({ remove }).prune(pruned, facts.heldNames);
-  checkChainsExpire(host, folder, pruned, facts.heldNames);
+  await pruneBackups({ ...folder.open({ backups: visibleBackups, removeBackup, removeChain }), ...order });
+  const kept = before.filter((backup) => !removed.includes(backup));
+  if (saved !== undefined) checkChainsExpire(host, folder, { saved, kept, removed }, order.facts.heldNames);
 }

@@ -2,9 +2,11 @@
  * The pieces of continuous backup. The real `PieceStore` names, encrypts, lists, reads and removes them, in a destination
  * that is kept in memory. A piece holds the numbers of the clients' writes instead of their keys.
  */
+
 import type { BackupKeys } from "#agent/backup/backup-format.ts";
+import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import type { Destination } from "#agent/backup/destination.ts";
-import { getChainFolder, readRecords } from "#agent/backup/pieces/piece-format.ts";
+import { getChainFolder, readEvents, readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import type { ChainId } from "#agent/rules/backups/pieces.ts";
 import { must } from "#lib/assert.ts";
@@ -14,7 +16,8 @@ import { type Entry, findEntry } from "./etcd/log.ts";
 import type { Arrival, Chain } from "./record-chain.ts";
 import type { World } from "./world.ts";
 
-const KEYS: BackupKeys = { token: "ab".repeat(32), name: "01".repeat(32), content: "02".repeat(32) };
+export const LOCATION = "s3://private";
+export const KEYS: BackupKeys = { token: "ab".repeat(32), name: "01".repeat(32), content: "02".repeat(32) };
 
 /** A stored piece, with the simulator's own record of what it holds. */
 export interface Piece {
@@ -44,18 +47,19 @@ export class PieceFolder {
     return this.#list(getChainFolder(KEYS, id));
   }
 
-  /** Opens the real store. A caller that writes or removes passes the function that does so. */
-  open({ put, remove }: FolderAccess = {}): PieceStore {
+  /** Returns the access for the real stores and jobs. A caller that writes or removes passes the function that does so. */
+  open({ backups = [], put, removeBackup, removeChain }: FolderAccess = {}): BackupStoreAccess {
     const list = (prefix: string): Piece[] => this.#list(prefix);
     const { pieces } = this;
     const destination: Destination = {
-      location: "s3://private",
+      location: LOCATION,
       // oxlint-disable-next-line require-await -- the interface requires an async iterable
       async *list(prefix) {
+        const files = prefix.endsWith("/")
+          ? list(prefix).map(({ name, content }) => ({ name, bytes: content.length }))
+          : backups.map(({ listed }) => listed);
         // A destination may list in any order.
-        yield* list(prefix)
-          .toReversed()
-          .map(({ name, content }) => ({ name, bytes: content.length }));
+        yield* files.toReversed();
       },
       // oxlint-disable-next-line require-await -- the interface requires an async iterable
       async *get(name) {
@@ -67,11 +71,11 @@ export class PieceFolder {
         for await (const chunk of content) chunks.push(chunk);
         await must(put, () => "a reader stores a piece")(name, Buffer.concat(chunks));
       },
-      remove: () => Promise.reject(new Error("a chain is only removed as a whole")),
+      remove: (name) => Promise.resolve(name).then(must(removeBackup, () => "a reader removes a backup")),
       removeFolder: (folder) =>
-        Promise.resolve().then(() => must(remove, () => "a reader removes a chain")(list(folder))),
+        Promise.resolve(list(folder)).then(must(removeChain, () => "a reader removes a chain")),
     };
-    return new PieceStore(destination, KEYS);
+    return { location: LOCATION, keys: KEYS, destination };
   }
 
   #list(prefix: string): Piece[] {
@@ -80,8 +84,11 @@ export class PieceFolder {
 }
 
 interface FolderAccess {
+  /** The backups that the caller sees beside the pieces. */
+  readonly backups?: readonly Backup[] | undefined;
   readonly put?: (name: string, content: Buffer) => Promise<void>;
-  readonly remove?: (pieces: readonly Piece[]) => void;
+  readonly removeBackup?: (name: string) => void;
+  readonly removeChain?: (pieces: readonly Piece[]) => void;
 }
 
 /** The counterpart of `applyPieces`. Returns the backup's state after its pieces up to this revision. */
@@ -92,13 +99,14 @@ export async function applyPieces(
   wanted: number,
 ): Promise<Entry> {
   let { revision, write } = last;
-  await folder.open().read(listed, wanted, (piece) => {
+  const store = await PieceStore.open(folder.open());
+  await store.read(listed, wanted, (piece) => {
     for (const { body } of readRecords(piece)) {
-      const events: Pick<Entry, "revision" | "write">[] = JSON.parse(Buffer.from(body).toString());
-      for (const event of events) {
-        if (event.revision <= revision || event.revision > wanted) continue;
-        checkNextRevision(world, listed, revision, event.revision);
-        ({ revision, write } = event);
+      for (const { kv } of readEvents(body)) {
+        if (kv.modRevision <= revision || kv.modRevision > wanted) continue;
+        checkNextRevision(world, listed, revision, kv.modRevision);
+        revision = kv.modRevision;
+        write = Number(Buffer.from(kv.key).toString());
       }
     }
   });

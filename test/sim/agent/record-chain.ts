@@ -1,8 +1,15 @@
-/** Models the child process that watches a member and stores the pieces. It takes the same steps as `ChainRecorder`. */
-import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
+/** The child process that stores the pieces: the real `ChainRecorder`, with a simulated watch and destination. */
+import { raceWithAbort } from "#agent/abort.ts";
+import type { Chunks } from "#agent/backup/destination.ts";
+import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
+import { ChainRecorder, type RecorderIo } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
-import type { ChainProgress, ChainStart, HistoryPoint } from "#agent/rules/backups/pieces.ts";
-import { computeBackoffMs } from "#lib/limits/backoff.ts";
+import type { ChainId, ChainProgress, ChainStart, PieceInfo } from "#agent/rules/backups/pieces.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { type Event, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { encodeWatchResponse, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
 import type { Backup } from "./backups.ts";
 import { checkPiece } from "./checkers/backups-are-regular.ts";
 import type { EtcdMember } from "./etcd/etcd-member.ts";
@@ -10,12 +17,14 @@ import type { Entry } from "./etcd/log.ts";
 import type { Process } from "./process.ts";
 
 const WATCH_MS = 700;
-const RETRY = { minMs: 1000, maxMs: 10_000 };
+const NO_RESPONSE = new EtcdError("unknown", {
+  code: Code.unavailable,
+  message: "the member does not respond",
+});
 
 /** One response of the watch. */
 export interface Arrival {
-  /** When the watch had last caught up, and when these revisions arrived, by the recording machine's clock. */
-  readonly since: number;
+  /** When these revisions arrived, by the recording machine's clock. */
   readonly time: number;
   /** One entry for each revision, the oldest first. */
   readonly entries: readonly Entry[];
@@ -40,12 +49,7 @@ export class Chain {
   readonly #onProgress: (progress: ChainProgress) => void;
   readonly #death = Promise.withResolvers<never>();
   #isDead = false;
-  #open: Arrival[] = [];
-  #received: Pick<HistoryPoint, "time" | "revision">;
-  #awaited: HistoryPoint | undefined;
-  #reached: HistoryPoint;
-  #caughtUpAt: number;
-  #isCompacted = false;
+  readonly #arrivals: Arrival[] = [];
 
   constructor(
     { member, process, upload }: { member: EtcdMember; process: Process; upload: Upload },
@@ -60,19 +64,31 @@ export class Chain {
     this.#process = process;
     this.#signal = signal;
     this.#onProgress = onProgress;
-    this.#received = start;
-    this.#reached = start;
-    this.#caughtUpAt = start.time;
   }
 
   get isRunning(): boolean {
     return this.#process.isAlive && !this.#signal.aborted && !this.#isDead;
   }
 
-  /** Implements `ChainIo.record`. */
-  run(): Promise<never> {
-    this.#keepWatching();
-    return Promise.race([this.#keepStoring(), this.#death.promise]).finally(() => (this.#isDead = true));
+  /** Implements `BackupWorker.record`. */
+  async run(): Promise<never> {
+    const process = this.#process;
+    const io: RecorderIo = {
+      connect: () => Promise.resolve(this.#connect()),
+      clock: { ...process.clock(), sleep: (ms) => this.#sleep(ms) },
+      store: { add: (chain, piece, content) => this.#store(chain, piece, content) },
+      onProgress: (progress) => this.#report(progress),
+    };
+    try {
+      const recorded = new ChainRecorder(io, this.start).run();
+      return await raceWithAbort(Promise.race([recorded, this.#death.promise]), this.#signal);
+    } catch (error) {
+      // The agent would only log a bug in the recorder as a warning.
+      if (this.isRunning && !(error instanceof BackupError)) process.world.fail(error);
+      throw error;
+    } finally {
+      this.#isDead = true;
+    }
   }
 
   /** Ends the process at once, so that the events which it has not stored are lost. */
@@ -82,81 +98,65 @@ export class Chain {
     this.#death.reject(new BackupError("continue the pieces", "its process was killed"));
   }
 
-  async #keepStoring(): Promise<never> {
-    for (;;) {
-      await this.#sleep(this.start.intervalMs);
-      if (this.member.host.has("chainCrashes")) this.kill();
-      this.#catchUp();
-      const isCompacted = this.#isCompacted;
-      await this.#storePiece();
-      if (!isCompacted) continue;
-      this.#process.world.states.add("chain ended by a compaction");
-      throw new BackupError("continue the pieces", "the next changes have been compacted");
-    }
+  #connect(): MemberConnection {
+    const { host, data } = this.member;
+    let startRevision = 0;
+    const stream = {
+      write: ({ createRequest }: WatchRequest) => (startRevision = createRequest?.startRevision ?? 0),
+      [Symbol.asyncIterator]: () => this.#watch(startRevision),
+    };
+    // The recorder only asks for the member's status and for the header of a read, so one response serves both.
+    const call = (): Promise<object> => {
+      if (!this.member.serves || host.has("watchFails")) return Promise.reject(NO_RESPONSE);
+      const header = { revision: data.cluster.committed.revision, raftTerm: data.applied.term };
+      return Promise.resolve({ header, raftAppliedIndex: data.applied.index });
+    };
+    return {
+      call,
+      stream: () => Promise.resolve(stream),
+      close: () => undefined,
+    } as unknown as MemberConnection;
   }
 
-  #keepWatching(): void {
-    if (!this.isRunning) return;
-    this.#receive();
-    const { serves, data } = this.member;
-    if (serves && this.#received.revision >= data.cluster.committed.revision)
-      this.#caughtUpAt = this.#process.clock().date();
-    this.#process.after(WATCH_MS, () => this.#keepWatching());
-  }
-
-  #receive(): void {
-    const { host, data, takesPart } = this.member;
-    if (!takesPart || host.has("watchFails")) return;
-    const before = this.#received.revision;
-    this.#isCompacted ||= data.applied.compactRevision > before;
-    if (this.#isCompacted || data.applied.revision <= before) return;
-    const entries: Entry[] = [];
-    for (let entry = data.applied; entry.previous && entry.revision > before; entry = entry.previous)
-      if (entry.revision > entry.previous.revision) entries.unshift(entry);
-    // Only a script skips revisions. The real recorder ends there too.
-    if (entries.length < data.applied.revision - before) return this.kill();
-    const time = Math.max(this.#process.clock().date(), this.#received.time);
-    this.#received = { time, revision: data.applied.revision };
-    this.#open.push({ since: this.#caughtUpAt, time, entries });
-  }
-
-  #catchUp(): void {
-    const { host, data, serves } = this.member;
-    if (serves && !host.has("watchFails")) {
-      const { term, index } = data.applied;
-      const { revision } = data.cluster.committed;
-      this.#awaited ??= { time: this.#process.clock().date(), revision, lastEntry: { term, index } };
-    }
-    this.#receive();
-  }
-
-  async #storePiece(): Promise<void> {
-    // The real recorder also waits a moment for the watch to reach the revision that it has read.
-    if (this.#received.revision < (this.#awaited?.revision ?? 0)) await this.#sleep(WATCH_MS);
-    if (this.#awaited !== undefined && this.#received.revision >= this.#awaited.revision) {
-      this.#reached = this.#awaited;
-      this.#awaited = undefined;
-    }
-    const arrivals = this.#open;
-    const { time: completeAt, lastEntry } = this.#reached;
-    const { time, revision } = this.#received;
-    const piece = { time, firstRevision: this.progress.revision + 1, revision, lastEntry };
-    this.#open = [];
-    const folder = this.#process.world.getPieces(this.upload.destination);
-    const store = folder.open({ put: (name, content) => this.#put(name, content, arrivals) });
-    for (let failures = 1; arrivals.length > 0; failures++) {
-      try {
-        await store.add(this.start, piece, arrivals.flatMap(encodeArrival));
-        break;
-      } catch (error) {
-        if (!(error instanceof BackupError) || !this.isRunning) throw error;
-        this.#report({ problem: error.problem });
-        await this.#sleep(computeBackoffMs(failures, RETRY));
+  async *#watch(startRevision: number): AsyncGenerator<Uint8Array> {
+    const { host, data } = this.member;
+    for (let next = startRevision; ; await this.#sleep(WATCH_MS)) {
+      if (host.has("watchFails")) throw NO_RESPONSE;
+      const { revision, compactRevision } = data.applied;
+      if (!this.member.takesPart || revision < next) continue;
+      if (compactRevision > next) {
+        host.world.states.add("chain ended by a compaction");
+        yield encodeWatchResponse(newWatchResponse({ canceled: true, compactRevision }));
+        return;
       }
+      const entries: Entry[] = [];
+      for (let entry = data.applied; entry.previous && entry.revision >= next; entry = entry.previous)
+        if (entry.revision > entry.previous.revision) entries.unshift(entry);
+      next = revision + 1;
+      this.#noteArrival(entries);
+      yield encodeWatchResponse(newWatchResponse({ events: entries.map(toEvent) }));
     }
-    const pieces = this.progress.pieces + (arrivals.length > 0 ? 1 : 0);
-    const hasAdvanced = completeAt !== this.progress.completeAt;
-    this.#report({ revision, completeAt, pieces, ...(hasAdvanced && { problem: undefined }) });
+  }
+
+  /** Records when each revision has first arrived. A clock that is set back must not make a write look older. */
+  #noteArrival(sent: readonly Entry[]): void {
+    const last = this.#arrivals.at(-1);
+    const known = last === undefined ? this.start.revision : getLastRevision(last);
+    const entries = sent.filter(({ revision }) => revision > known);
+    const time = Math.max(this.#process.clock().date(), (last ?? this.start).time);
+    if (entries.length > 0) this.#arrivals.push({ time, entries });
+  }
+
+  async #store(chain: ChainId, piece: PieceInfo, plain: Chunks): Promise<void> {
+    if (this.member.host.has("chainCrashes")) this.kill();
+    const arrivals = this.#arrivals.filter(
+      (each) => getLastRevision(each) >= piece.firstRevision && getLastRevision(each) <= piece.revision,
+    );
+    const folder = this.#process.world.getPieces(this.upload.destination);
+    const store = await PieceStore.open(
+      folder.open({ put: (name, content) => this.#put(name, content, arrivals) }),
+    );
+    await store.add(chain, piece, plain);
   }
 
   async #put(name: string, content: Buffer, arrivals: readonly Arrival[]): Promise<void> {
@@ -174,19 +174,22 @@ export class Chain {
     if (world.shouldInject("lostPieceResponse", 100)) throw new Error("the connection was reset");
   }
 
-  #report(change: Partial<ChainProgress>): void {
+  #report(progress: ChainProgress): void {
     if (!this.isRunning) return;
-    this.progress = { ...this.progress, ...change };
-    this.#onProgress(this.progress);
+    this.progress = progress;
+    this.#onProgress(progress);
   }
 
-  async #sleep(ms: number): Promise<void> {
-    await this.#process.sleep(ms, this.#signal);
-    if (this.#isDead) await this.#death.promise;
+  /** Never resolves once the chain's process has ended. */
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#process.after(ms, () => this.isRunning && resolve()));
   }
 }
 
-function encodeArrival({ since, time, entries }: Arrival): readonly Uint8Array[] {
-  const body = Buffer.from(JSON.stringify(entries.map(({ revision, write }) => ({ revision, write }))));
-  return encodeRecord({ type: "events", since, time, revision: entries.at(-1)?.revision ?? 0, body });
+function getLastRevision({ entries }: Arrival): number {
+  return entries.at(-1)?.revision ?? 0;
+}
+
+function toEvent({ revision, write }: Entry): Event {
+  return newEvent({ kv: newKeyValue({ key: Buffer.from(String(write)), modRevision: revision }) });
 }

@@ -1,9 +1,9 @@
 /** One process's access to its machine's volume and backups. It may crash before and after every durable step. */
 
+import { listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import type { BuildOptions, Disk } from "#agent/machine.ts";
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
-import { compareNewestFirst } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
 import type { AppliedPieces, BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { foundCluster } from "#etcd/members/founding.ts";
@@ -140,14 +140,12 @@ export class SimulatedDisk implements Disk {
     pieces?: PieceQuery,
   ): Promise<readonly ListedBackup[] | undefined> {
     await this.#work(signal, 300);
-    const backups = this.#findBackups(origin)
-      ?.map(({ listed }) => listed)
-      .toSorted(compareNewestFirst);
-    if (backups === undefined || pieces === undefined) return backups;
+    const backups = this.#findBackups(origin);
+    if (backups === undefined) return undefined;
     const folder = this.#findPieces(origin);
-    const reaching = await folder.open().addReach(backups, pieces);
-    checkListing(this.#host.world, folder, reaching, pieces);
-    return reaching;
+    const listed = await listBackups({ ...folder.open({ backups }), pieces });
+    if (pieces !== undefined) checkListing(this.#host.world, folder, listed, pieces);
+    return listed;
   }
 
   async fetchBackup(

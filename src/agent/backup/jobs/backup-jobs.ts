@@ -6,7 +6,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { withConnection } from "#agent/abort.ts";
+import { createAbortableClock, withConnection } from "#agent/abort.ts";
 import { checkSnapshot, type DatabaseScan } from "#agent/member/data/database-file.ts";
 import { moveDurably } from "#agent/member/data/move-data-aside.ts";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
@@ -15,14 +15,13 @@ import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import { selectRelevant } from "#agent/rules/backups/backup-schedule.ts";
 import type { ChainProgress, ChainStart } from "#agent/rules/backups/pieces.ts";
-import type { RetentionFacts } from "#agent/rules/backups/retention.ts";
+import type { PruneOrder } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup, MemberIds } from "#agent/rules/machine-status.ts";
 import type { AppliedPieces } from "#agent/rules/recovery/recovery-request.ts";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { toTemporaryPath } from "#lib/files/write-file.ts";
-import type { Retention } from "#lib/flags/retention-flag.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
@@ -114,18 +113,12 @@ export async function recordChain(
   const { settings, identity, start } = input;
   useNameServers(settings.nameServers);
   const connect = createOwnConnector(settings, identity, NEVER, RESPONSE_BYTES_MAX);
-  return new ChainRecorder({ connect, store: await PieceStore.open(input), onProgress }, start).run();
-}
-
-interface PruneInput extends BackupStoreAccess {
-  /** The name of the backup that this member has just taken. */
-  readonly saved: string;
-  readonly keep: Retention;
-  readonly facts: RetentionFacts;
+  const store = await PieceStore.open(input);
+  return new ChainRecorder({ connect, store, clock: createAbortableClock(NEVER), onProgress }, start).run();
 }
 
 /** Removes a cluster's expired backups and pieces. @throws BackupError */
-export async function pruneBackups(input: PruneInput): Promise<void> {
+export async function pruneBackups(input: BackupStoreAccess & PruneOrder): Promise<void> {
   const store = await openStore(input);
   const pruned = await store.prune(input.saved, input.keep, input.facts);
   if (pruned === undefined) return;

@@ -3,7 +3,7 @@
  * backup when no machine continues a chain in its destination. The simulator runs it too.
  */
 import { withScope } from "#agent/abort.ts";
-import type { ChainIo } from "#agent/agent-context.ts";
+import type { BackupWorker } from "#agent/agent-context.ts";
 import type { Clock } from "#agent/machine.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ScheduledChains } from "#agent/rules/backups/backup-schedule.ts";
@@ -56,7 +56,7 @@ interface Chain {
 
 export class ChainKeeper implements ScheduledChains {
   isBackupDue = false;
-  readonly #io: ChainIo;
+  readonly #io: Pick<BackupWorker, "record">;
   readonly #options: KeeperOptions;
   readonly #startedMs: number;
   /** The oldest comes first. */
@@ -70,7 +70,7 @@ export class ChainKeeper implements ScheduledChains {
   readonly #repairs = { outdated: { count: 0, seenMs: 0 }, missing: { count: 0, seenMs: 0 } };
   #fault: { readonly type: Fault; readonly sinceMs: number } | undefined;
 
-  constructor(io: ChainIo, options: KeeperOptions) {
+  constructor(io: Pick<BackupWorker, "record">, options: KeeperOptions) {
     this.#io = io;
     this.#options = options;
     this.#startedMs = options.clock.now();

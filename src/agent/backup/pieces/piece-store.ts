@@ -60,8 +60,8 @@ export class PieceStore {
   }
 
   /** Contacts no destination. */
-  static async open({ location, keys }: BackupStoreAccess): Promise<PieceStore> {
-    return new PieceStore(await openDestination(location), keys);
+  static async open({ location, keys, destination }: BackupStoreAccess): Promise<PieceStore> {
+    return new PieceStore(destination ?? (await openDestination(location)), keys);
   }
 
   /** Stores a piece with one request. Unlike a backup, it is not read back, which would double the cost. */

@@ -2,7 +2,7 @@
  * Watches all keys of a member, and stores the events as the pieces of one backup. It runs in a child process, for as
  * long as the chain lasts.
  */
-import { setTimeout as sleep } from "node:timers/promises";
+import type { Clock } from "#agent/machine.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress, ChainStart, HistoryPoint } from "#agent/rules/backups/pieces.ts";
 import { getErrorMessage, isExpectedError } from "#lib/errors.ts";
@@ -52,6 +52,7 @@ const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 export interface RecorderIo {
   readonly connect: () => Promise<MemberConnection>;
+  readonly clock: Clock;
   readonly store: Pick<PieceStore, "add">;
   readonly onProgress: (progress: ChainProgress) => void;
 }
@@ -97,10 +98,11 @@ export class ChainRecorder {
       (error: unknown) => (this.#end = { error }),
     );
     const { intervalMs } = this.#start;
-    for (let dueMs = performance.now() + intervalMs; ; ) {
-      while (performance.now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
-        await sleep(Math.min(POLL_MS, dueMs - performance.now()));
-      dueMs = performance.now() + intervalMs;
+    const { now, sleep } = this.#io.clock;
+    for (let dueMs = now() + intervalMs; ; ) {
+      while (now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
+        await sleep(Math.min(POLL_MS, dueMs - now()));
+      dueMs = now() + intervalMs;
       const end = this.#end;
       await this.#storePiece();
       if (end !== undefined) throw end.error;
@@ -108,7 +110,7 @@ export class ChainRecorder {
   }
 
   async #keepWatching(): Promise<never> {
-    for (; ; await sleep(RECONNECT_MS)) {
+    for (; ; await this.#io.clock.sleep(RECONNECT_MS)) {
       try {
         this.#member = await this.#io.connect();
         await this.#watch(this.#member);
@@ -155,7 +157,7 @@ export class ChainRecorder {
     if (revision === undefined) checkNotCanceled(response, before);
     if (revision === undefined || revision === before) return;
     // If the clock is set back, keep the later time, so that a restore never takes a write for older than it is.
-    const time = Math.max(Date.now(), this.#received.time);
+    const time = Math.max(this.#io.clock.date(), this.#received.time);
     this.#received = { time, revision };
     const since = this.#reached.time;
     this.#open.records.push(...encodeRecord({ type: "events", since, time, revision, body: response }));
@@ -186,6 +188,7 @@ export class ChainRecorder {
    * the cluster is idle or the watch is stuck.
    */
   async #keepChecking(): Promise<void> {
+    const { sleep } = this.#io.clock;
     for (; this.#end === undefined; await sleep(CHECK_MS)) {
       const head = await this.#readHead();
       if (head === undefined) continue;
@@ -199,7 +202,7 @@ export class ChainRecorder {
     const member = this.#member;
     if (member === undefined) return undefined;
     try {
-      const time = Date.now();
+      const time = this.#io.clock.date();
       const { raftAppliedIndex: index } = await member.call(Maintenance.Status, {}, getDeadline());
       const { revision, term } = await readClusterHead(member);
       return { time, revision, lastEntry: { term, index } };
@@ -225,7 +228,7 @@ export class ChainRecorder {
       } catch (error) {
         if (!(error instanceof BackupError)) throw error;
         this.#report({ problem: error.problem });
-        await sleep(computeBackoffMs(failures, RETRY));
+        await this.#io.clock.sleep(computeBackoffMs(failures, RETRY));
       }
     }
     const pieces = this.#progress.pieces + (records.length > 0 ? 1 : 0);

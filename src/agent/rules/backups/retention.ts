@@ -22,6 +22,13 @@ export interface RetentionFacts {
   readonly heldNames: readonly string[];
 }
 
+export interface PruneOrder {
+  /** The name of the backup that this member has just taken. */
+  readonly saved: string;
+  readonly keep: Retention;
+  readonly facts: RetentionFacts;
+}
+
 /**
  * Returns the backups to remove, oldest first, so that an interrupted removal leaves the newer ones.
  * @param listed All of the token's backups in the destination.

@@ -1,6 +1,8 @@
 /** The recorder against a scripted member. test/e2e/agent/recovery/histories.test.ts uses real ones. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
+import { createAbortableClock } from "#agent/abort.ts";
 import { readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
@@ -42,6 +44,7 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
   const recorder = new ChainRecorder(
     {
       connect: () => Promise.resolve(member),
+      clock: createAbortableClock(new AbortController().signal),
       onProgress: (progress) => seen.progress.push(progress),
       store: {
         async add(_chain, { firstRevision, revision }, content) {
