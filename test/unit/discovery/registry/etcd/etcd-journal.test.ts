@@ -91,3 +91,15 @@ test(
     expect(await serve(next)).toBe("axfr");
   }),
 );
+
+test(
+  "a secondary gets the whole zone once from a front end with other DNS settings",
+  withSecondary(async (_frontEnd, serve, site) => {
+    expect(await serve(await site.start())).toBe("ixfr");
+    site.zoneSettings = "other settings";
+    const other = await site.start();
+    expect(await serve(other)).toBe("axfr");
+    await createTokens(other, 1);
+    expect(await serve(other)).toBe("ixfr");
+  }),
+);

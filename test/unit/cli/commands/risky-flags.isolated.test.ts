@@ -1,0 +1,79 @@
+/** The simulator runs what these commands do with a request. This file checks how their flags become that request. */
+import { beforeEach, expect, test, vi } from "vitest";
+import { locateCluster } from "#agent/api/locate-cluster.ts";
+import { leaveCluster } from "#agent/membership/remove-members.ts";
+import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
+import { restartCluster } from "#agent/restart-cluster.ts";
+import type { SilentMember } from "#agent/rules/machine-survey.ts";
+import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
+import { confirmPlan, promptUser } from "#cli/support/prompt.ts";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { runHere } from "../support/run-here.ts";
+
+vi.mock("#agent/api/locate-cluster.ts", { spy: true });
+vi.mock("#agent/membership/remove-members.ts");
+vi.mock("#agent/recovery/recover-cluster.ts");
+vi.mock("#agent/restart-cluster.ts");
+vi.mock("#cli/support/prompt.ts");
+
+const JOIN_URL = formatJoinUrl("http://127.0.0.1:1", new TokenKey());
+
+beforeEach(() => {
+  vi.clearAllMocks();
+  vi.mocked(locateCluster).mockResolvedValue({ clusterId: "c1", members: [], protections: [] });
+  vi.mocked(restartCluster).mockImplementation((io) => io.confirmPlan());
+  vi.mocked(recoverCluster).mockImplementation((io) => io.confirmPlan({} as FullPlan));
+});
+
+async function run(command: string): Promise<void> {
+  expect(await runHere([...command.split(" "), `--join-url=${JOIN_URL}`])).toMatchObject({ code: 0 });
+}
+
+test.for([
+  ["restart", { force: false }],
+  ["restart --yes --name m2", { name: "m2", force: false }],
+  ["restart --force", { force: true }],
+] as const)("`quorate %s` requests %j", async ([command, request]) => {
+  await run(command);
+  expect(vi.mocked(restartCluster).mock.lastCall?.[1]).toEqual(request);
+});
+
+test.for([
+  ["leave --name m2", { name: "m2", isOwn: false, force: false }],
+  ["leave --name m2 --force", { name: "m2", isOwn: false, force: true }],
+] as const)("`quorate %s` requests %j", async ([command, request]) => {
+  await run(command);
+  expect(vi.mocked(leaveCluster).mock.lastCall?.[2]).toEqual(request);
+});
+
+test.for([
+  ["recover --yes", { gone: [] }],
+  ["recover --gone m2,m3 --from m1", { gone: ["m2", "m3"], from: "m1" }],
+  ["restore --revision 7", { gone: [], time: "latest", revision: 7, skipsBackup: false }],
+  ["restore --time 2026-01-31T08:00:00Z", { gone: [], time: Date.UTC(2026, 0, 31, 8), skipsBackup: false }],
+] as const)("`quorate %s` requests %j", async ([command, request]) => {
+  await run(command);
+  expect(vi.mocked(recoverCluster).mock.lastCall?.[1]).toEqual(request);
+});
+
+test.for(["restart", "restart --force", "recover", "restore --time latest"])(
+  "`quorate %s` asks for confirmation unless --yes is set",
+  async (command) => {
+    await run(`${command} --yes`);
+    expect(confirmPlan).not.toHaveBeenCalled();
+    await run(command);
+    expect(confirmPlan).toHaveBeenCalledOnce();
+  },
+);
+
+test.for([
+  ["recover", "m2", true],
+  ["recover", "yes", false],
+  ["recover --yes", "m2", false],
+] as const)("`quorate %s` with the input %s declares m2 gone: %s", async ([command, input, isGone]) => {
+  vi.mocked(promptUser).mockResolvedValue(input);
+  await run(command);
+  const io = vi.mocked(recoverCluster).mock.lastCall?.[0];
+  expect(await io?.confirmGone({ label: "m2" } as SilentMember)).toBe(isGone);
+});
