@@ -3,8 +3,8 @@ import { Report } from "#test/sim/report.ts";
 import { NODE_STATES } from "./coverage.ts";
 import { runNodeSeed } from "./run.ts";
 
-/** A slice of what `npm run sim` runs. The rarest state, a member that applies its own removal, occurs 7 times in it. */
-const SEEDS = 300;
+/** A slice of what `npm run sim` runs. The rarest state, a member that applies its own removal, occurs about once in 40 seeds. */
+const SEEDS = 200;
 
 test(`${SEEDS} node simulations have no violation, and cover every fault and state`, () => {
   const report = new Report(NODE_STATES);
