@@ -1,13 +1,15 @@
 /**
  * `npm run sim -- --seeds 2000`: simulates the Raft core, whole nodes, a shared registry and machines with agents (test/sim).
  * `--minutes N` runs each simulator for a time, on new seeds. `--seed N --trace` replays one seed.
- * A failing seed prints its last events and makes the exit code 1.
+ * A failing seed prints its last events and makes the exit code 1. An excuse above its ceiling also fails the run.
  */
+
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
+import { findOverusedExcuses } from "#test/sim/agent/excuses.ts";
 import { runAgentSeed } from "#test/sim/agent/run.ts";
 import { NODE_STATES } from "#test/sim/node/coverage.ts";
 import { runNodeSeed } from "#test/sim/node/run.ts";
@@ -26,13 +28,15 @@ interface Simulator {
   readonly run: (seed: number, keptLines?: number) => SimResult<string> | Promise<SimResult<string>>;
   readonly states: readonly string[];
   readonly faults?: readonly string[];
+  /** Returns the problems that only show in the totals of many seeds. */
+  readonly checkTotals?: (report: Report<string>) => readonly string[];
 }
 
 const SIMULATORS: Readonly<Record<Kind, Simulator>> = {
   core: { run: runSeed, states: STATES },
   nodes: { run: runNodeSeed, states: NODE_STATES },
   registry: { run: runRegistrySeed, states: REGISTRY_STATES, faults: REGISTRY_FAULTS },
-  agent: { run: runAgentSeed, states: AGENT_STATES, faults: AGENT_FAULTS },
+  agent: { run: runAgentSeed, states: AGENT_STATES, faults: AGENT_FAULTS, checkTotals: findOverusedExcuses },
 };
 
 function parseKind(name: string): Kind {
@@ -123,9 +127,9 @@ async function replay(kind: Kind, { seed, trace, lines }: SimOptions): Promise<n
   return outcome.failure === undefined ? 0 : 1;
 }
 
-/** Runs a series of seeds, and returns whether any of them failed. */
+/** Runs a series of seeds, and returns whether it has failed. */
 async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: SimOptions): Promise<boolean> {
-  const { run, states, faults } = SIMULATORS[kind];
+  const { run, states, faults, checkTotals } = SIMULATORS[kind];
   const report = new Report(states, faults);
   // Print the first seed now, because a run that hangs or is killed prints no summary.
   print(`${kind}: starting at seed ${from}`);
@@ -143,7 +147,9 @@ async function runSeeds(kind: Kind, { seeds, minutes, from, lines, failures }: S
   print(
     `${kind}: ${report.passed} seeds passed, ${report.failed} failed, in ${seconds.toFixed(1)} s from seed ${from} on`,
   );
-  return report.failed > 0;
+  const problems = checkTotals?.(report) ?? [];
+  for (const problem of problems) print(`${kind} failed: ${problem}`);
+  return report.failed > 0 || problems.length > 0;
 }
 
 await runScript({ name: "sim", flags: FLAGS }, main);

@@ -1,7 +1,7 @@
 /**
  * Lets a test script a scenario in the simulated world. All checkers run during it, just as they do for a random seed.
  */
-import { must } from "#lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 import { Random } from "../random.ts";
 import { findHealthProblem } from "./checkers/cluster-heals.ts";
 import type { Cluster } from "./etcd/cluster.ts";
@@ -122,11 +122,14 @@ export function foundingScenario(
   return async () => {
     const world = new World(new Random(1), { ...DEFAULTS, ...settings }, 30);
     const script = new Script(world);
+    let hasFinished = false;
     try {
       await world.run(async () => {
         await run(script);
         await script.becomeHealthy();
+        hasFinished = true;
       });
+      assert(hasFinished, () => "the run was abandoned before the end of the scenario");
     } catch (error) {
       if (error instanceof Error) error.message += `\nThe last events:\n${world.trace.lines.join("\n")}`;
       throw error;

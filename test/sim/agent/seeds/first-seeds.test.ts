@@ -1,10 +1,20 @@
-/** The seeds that CI has time for. agent.test.ts runs enough of them to meet every fault. */
+/** The seeds that CI has time for. agent.slow.test.ts runs enough of them to meet every fault. */
+
 import { expect, test } from "vitest";
+import { AGENT_FAULTS, AGENT_STATES } from "#test/sim/agent/coverage.ts";
+import { findOverusedExcuses } from "#test/sim/agent/excuses.ts";
 import { runAgentSeed } from "#test/sim/agent/run.ts";
+import { Report } from "#test/sim/report.ts";
 
 const SEEDS = Array.from({ length: 100 }, (_, at) => at + 1);
+const report = new Report(AGENT_STATES, AGENT_FAULTS);
 
 test.each(SEEDS)("the simulated cluster of seed %i runs without a violation", async (seed) => {
-  const { failure } = await runAgentSeed(seed);
-  expect(failure, `replay: npm run sim -- --of agent --seed ${seed} --trace`).toBeUndefined();
+  const outcome = await runAgentSeed(seed);
+  report.add(outcome);
+  expect(outcome.failure, `replay: npm run sim -- --of agent --seed ${seed} --trace`).toBeUndefined();
+});
+
+test("the seeds above stay below the ceiling of every excuse", () => {
+  expect(findOverusedExcuses(report)).toEqual([]);
 });
