@@ -35,8 +35,8 @@ const ROWS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["agent-context.ts"],
     ["token"],
     ["member"],
-    ["machine.ts"],
     ["abort.ts"],
+    ["machine.ts"],
     ["rules"],
   ],
   discovery: [
