@@ -151,3 +151,19 @@ describe("a founder", () => {
     }),
   );
 });
+
+test(
+  "only one of two newcomers replaces a dead member, and the other finds the cluster full",
+  scenario(
+    async ({ world, m3, lose, wait }, first) => {
+      const deadId = m3.member?.id;
+      await lose(m3);
+      const rivals = [world.addHost().powerOn(), world.addHost().powerOn()];
+      await wait(90);
+      expect(first.committed.removedIds).toEqual([deadId]);
+      expect(rivals.filter(({ member }) => member !== undefined)).toHaveLength(1);
+      expect(world.states.counts["cluster full"]).toBeGreaterThan(0);
+    },
+    { isSpare: false },
+  ),
+);
