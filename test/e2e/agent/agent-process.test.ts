@@ -8,7 +8,9 @@ import { identifyProcess } from "#agent/member/process/orphan.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Member, READY, startMember, waitUntilHealthy } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import type { Variables } from "#test/support/lab/fleet/host.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 
@@ -133,10 +135,12 @@ test("a node sees no secret, reports readiness for its agent, and stops cleanly 
   expect(states).toEqual(new Set([`--pid=${program.pid} WATCHDOG=1`, `--pid=${program.pid} READY=1`]));
 });
 
-test.for([
-  { kind: "etcd", env: { QUORATE_WATCHDOG: "3s" } },
-  { kind: "node", env: { WATCHDOG_USEC: "3000000" } },
-])(
+test.for(
+  selectRows<{ kind: string; env: Variables }>(
+    [{ kind: "etcd", env: { WATCHDOG_USEC: "3000000" } }],
+    [{ kind: "node", env: { QUORATE_WATCHDOG: "3s" } }],
+  ),
+)(
   "the watchdog spares a member without a quorum and a suspended machine, and restarts a hung $kind",
   async ({ kind, env }, context) => {
     const [lab, plain] = openLab(context, etcd35);

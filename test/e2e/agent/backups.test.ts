@@ -9,12 +9,12 @@ import { openDestination } from "#agent/backup/backup-store.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { waitForReport, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { type S3Server, seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { checkDestination } from "#test/unit/agent/backup/destination-contract.ts";
-import { waitForReport, withAgentAndNode } from "./under-join.ts";
 
 const SAVED = /saved a backup/;
 

@@ -12,13 +12,13 @@ import { getMembers } from "#node/peer/cluster-http.ts";
 import { ETCDS, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { withAgent } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { withAgent } from "./under-join.ts";
 
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
   const [, { etcd, version }] = openLab(context, found);

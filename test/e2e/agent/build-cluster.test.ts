@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { foundCluster } from "#etcd/members/founding.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { etcd34, etcd35, etcd36, etcd37, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   etcdctl,
   type Member,
@@ -15,6 +15,7 @@ import {
   waitForClusterVersion,
 } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { openDisk, RUNNING } from "#test/unit/agent/backup/jobs/stored-machine.ts";
@@ -99,13 +100,11 @@ async function killUnderLoad(lab: Lab, member: Member): Promise<Acknowledged> {
   return acknowledged;
 }
 
+// The node's database has another format than etcd's, so the build reads it with other code.
 test.for([
-  ["etcd 3.4", etcd34],
-  ["etcd 3.5", etcd35],
-  ["etcd 3.6", etcd36],
-  ["etcd 3.7", etcd37],
-  ["a node", quorateNode],
-] as const)(
+  ...selectPrograms("etcd 3.4", "etcd 3.5", "etcd 3.6", "etcd 3.7"),
+  ...selectPrograms("quorate node"),
+])(
   "a cluster that is built from %s after kill -9 has every acknowledged write",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);

@@ -5,10 +5,10 @@ import { toPageUrl } from "#client/signed/join-url.ts";
 import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { withAgent, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { withAgent, withAgentAndNode } from "./under-join.ts";
 
 function waitForStatus(
   joinUrl: string,

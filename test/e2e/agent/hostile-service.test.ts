@@ -7,9 +7,9 @@ import { formatJoinUrl, requireJoinUrl } from "#client/signed/join-url.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, listMemberNames, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { waitForReport, withAgent, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { waitForReport, withAgent, withAgentAndNode } from "./under-join.ts";
 
 const FORGERY = /sent a forged or damaged message/;
 const NO_SERVICE = /needs a current `?quorate serve/;

@@ -19,13 +19,13 @@ import {
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
 import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
+import { chooseUrlFlag, PASS_TRIAL } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces } from "#test/support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { chooseUrlFlag, PASS_TRIAL } from "./under-join.ts";
 
 const PROMOTED = /promoted the learner/;
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));

@@ -21,9 +21,11 @@ import {
 import { etcdctl, READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
+/** Every program has its own metrics, and reading them is cheap, so the first test always runs with all of them. */
 const SERVERS = [
   ...ETCDS,
   ["etcd 3.6", etcd36] as const,
@@ -133,17 +135,20 @@ test.for(SERVERS)(
   },
 );
 
-test.for(SERVERS)("%s with mutual TLS and without a quorum has no fault", async ([, found], context) => {
-  const [lab, [server]] = openLab(context, requireBoth(found, findProgram("openssl")));
-  const { certFile, flags } = createTlsFlags(2);
-  const { settings, start } = await planMember(lab, server, "a", "https", ...flags);
-  start("b=https://127.0.0.1:2,");
-  const status = await awaitStatus(settings, {
-    role: expect.stringMatching(/^(?:starting|no-leader)$/),
-    cluster: expect.anything(),
-  });
-  expect(status).toMatchObject({ fault: undefined, certificate: { file: certFile } });
-});
+test.for(selectPrograms("etcd 3.6", "etcd 3.4", "etcd 3.5", "etcd 3.7", "quorate node"))(
+  "%s with mutual TLS and without a quorum has no fault",
+  async ([, found], context) => {
+    const [lab, [server]] = openLab(context, requireBoth(found, findProgram("openssl")));
+    const { certFile, flags } = createTlsFlags(2);
+    const { settings, start } = await planMember(lab, server, "a", "https", ...flags);
+    start("b=https://127.0.0.1:2,");
+    const status = await awaitStatus(settings, {
+      role: expect.stringMatching(/^(?:starting|no-leader)$/),
+      cluster: expect.anything(),
+    });
+    expect(status).toMatchObject({ fault: undefined, certificate: { file: certFile } });
+  },
+);
 
 test("an expired certificate is named, and does not look like a lost quorum", async (context) => {
   const [lab, [etcd]] = openLab(context, requireBoth(etcd35, findProgram("openssl")));
@@ -178,7 +183,11 @@ test("a member with a separate HTTP port is read there, with its own certificate
   expect(await openProbe(settings)()).toBe(true);
 });
 
-test.for(SERVERS.flatMap(([name, found]) => ["http", "https"].map((scheme) => ({ name, scheme, found }))))(
+test.for(
+  selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.6", "etcd 3.7", "quorate node").flatMap(([name, found]) =>
+    ["http", "https"].map((scheme) => ({ name, scheme, found })),
+  ),
+)(
   "$name with users serves a read over $scheme that it denies, and does not log each of them",
   async ({ scheme, found }, context) => {
     const [lab, [server]] = openLab(context, requireBoth(found, findProgram("openssl")));

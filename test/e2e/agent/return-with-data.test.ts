@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startMember, waitUntilHealthy, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { waitForReport, withAgent } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { waitForReport, withAgent } from "./under-join.ts";
 
 const flags = ["--strict-reconfig-check=false"];
 

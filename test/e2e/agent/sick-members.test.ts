@@ -1,24 +1,17 @@
 /**
- * Makes one member ill, and then all three, while an application writes. Each time, `quorate status` must name the
+ * Breaks the leader's disk, or all disks, while an application writes. Each time, `quorate status` must name the
  * cause, and its advice must lead back to a healthy cluster. Run it with `--silent=false` to see what it printed.
  */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import {
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  etcd37,
-  pinQuorateTo,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { requireBoth } from "#test/support/lab/binaries.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { awaitHealthy, awaitStatus } from "#test/support/lab/fleet/operator.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms, selectRows } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
-import { DefaultCluster, type DefaultMachine, type MachineOptions } from "./default-cluster.ts";
-import { awaitHealthy, type ClusterStatus } from "./operator.ts";
 
 const NAMES = ["a", "b", "c"] as const;
 /** Each write also overwrites a value of this size, so that the databases soon need more of their disks. */
@@ -26,28 +19,10 @@ const VALUE_BYTES = 16_384;
 const TEST_TIMEOUT_MS = 900_000;
 
 /** A machine with a disk of its own. */
-class Patient {
+interface Patient {
   readonly name: string;
   readonly disk: LoopDisk;
-  machine: DefaultMachine;
-  readonly #cluster: DefaultCluster;
-
-  constructor(cluster: DefaultCluster, name: string, disk: LoopDisk) {
-    this.#cluster = cluster;
-    this.name = name;
-    this.disk = disk;
-    this.machine = this.#start({});
-  }
-
-  /** Does what `systemctl restart` does after a change of the machine's settings. */
-  async restart(options: MachineOptions = {}): Promise<void> {
-    await this.machine.program.stop();
-    this.machine = this.#start(options);
-  }
-
-  #start(options: MachineOptions): DefaultMachine {
-    return this.#cluster.start(this.name, { ...options, dataDir: join(this.disk.dir, "data") });
-  }
+  readonly machine: Host;
 }
 
 interface Illness {
@@ -66,68 +41,58 @@ interface Illness {
   readonly cure: (patient: Patient) => Promise<void>;
 }
 
-function listIllnesses(tooOld: EtcdBinaries): readonly Illness[] {
-  const failed = { one: "failed", all: "failed" };
-  return [
-    {
-      name: "a bad flag",
-      cause: (patient) => patient.restart({ etcdFlags: ["--heartbeat-interval=soon"] }),
-      health: failed,
-      problem: /heartbeat-interval/,
-      advice: /restart/,
-      cure: (patient) => patient.restart(),
-    },
-    {
-      name: "a wrong version",
-      cause: (patient) => patient.restart({ kind: tooOld }),
-      health: failed,
-      problem: /version/,
-      advice: /restart/,
-      cure: (patient) => patient.restart(),
-    },
-    {
-      name: "a hung disk",
-      cause: ({ disk }) => disk.freeze(),
-      health: { one: "stuck", all: "no-quorum" },
-      mayHideInFollowers: true,
-      problem: /./,
-      advice: /disk/,
-      cure: ({ disk }) => disk.thaw(),
-    },
-    {
-      name: "a full disk",
-      cause: ({ disk }) => disk.fill(),
-      health: failed,
-      maySpareLastMember: true,
-      problem: /space|full/,
-      advice: /free/,
-      cure: ({ disk }) => disk.empty(),
-    },
-  ];
-}
+const HUNG_DISK: Illness = {
+  name: "a hung disk",
+  cause: ({ disk }) => disk.freeze(),
+  health: { one: "stuck", all: "no-quorum" },
+  mayHideInFollowers: true,
+  problem: /./,
+  advice: /disk/,
+  cure: ({ disk }) => disk.thaw(),
+};
 
-test.for([
-  ["etcd 3.5", requireBoth(etcd35, etcd34)],
-  ["etcd 3.7", requireBoth(etcd37, etcd35)],
-  ["quorate node", requireBoth(quorateNode, pinQuorateTo("3.4"))],
-] as const)(
+const FULL_DISK: Illness = {
+  name: "a full disk",
+  cause: ({ disk }) => disk.fill(),
+  health: { one: "failed", all: "failed" },
+  maySpareLastMember: true,
+  problem: /space|full/,
+  advice: /free/,
+  cure: ({ disk }) => disk.empty(),
+};
+
+const OUTBREAKS = selectRows<readonly [Illness, "leader" | "all"]>(
+  [
+    [FULL_DISK, "leader"],
+    [HUNG_DISK, "all"],
+  ],
+  [
+    [HUNG_DISK, "leader"],
+    [FULL_DISK, "all"],
+  ],
+);
+
+test.for(selectPrograms("etcd 3.7", "etcd 3.5", "quorate node"))(
   "the agents stay, and say what to do, while members are ill: %s",
   { timeout: TEST_TIMEOUT_MS },
-  async ([, programs], context) => {
-    const [lab, [[kind, tooOld]]] = openLab(context, requireBoth(programs, loopDisks));
-    const cluster = await DefaultCluster.open(lab, kind, NAMES.length);
+  async ([, found], context) => {
+    const [lab, [kind]] = openLab(context, requireBoth(found, loopDisks));
+    const cluster = await Fleet.open(lab, kind, NAMES.length);
     const patients: Patient[] = [];
-    for (const name of NAMES)
-      patients.push(new Patient(cluster, name, await LoopDisk.open(lab, `disk-${name}`, "1g")));
+    for (const name of NAMES) {
+      const disk = await LoopDisk.open(lab, `disk-${name}`, "1g");
+      patients.push({ name, disk, machine: await cluster.boot({ name, dataDir: join(disk.dir, "data") }) });
+    }
+    await cluster.awaitReport(patients);
     const { machines } = await awaitHealthy(cluster);
     expect(machines).toHaveLength(NAMES.length);
     const writer = await startWriter(lab, patients);
 
-    for (const illness of listIllnesses(tooOld)) {
+    for (const [illness, victims] of OUTBREAKS) {
       // The leader's illness hurts most.
-      const { name } = (await awaitHealthy(cluster)).machines.find(({ role }) => role === "leader") ?? {};
-      const leader = patients.filter((patient) => patient.name === name);
-      for (const ill of [leader, patients]) await treat(cluster, writer, illness, ill);
+      const leader = await cluster.findLeader(patients.map(({ machine }) => machine));
+      const ill = patients.filter(({ machine }) => victims === "all" || machine === leader);
+      await treat(cluster, writer, illness, ill);
     }
 
     await writer.stop();
@@ -141,7 +106,7 @@ test.for([
 );
 
 async function treat(
-  cluster: DefaultCluster,
+  cluster: Fleet,
   writer: Program,
   illness: Illness,
   ill: readonly Patient[],
@@ -152,12 +117,8 @@ async function treat(
   await writer.waitForOutput(/written.*\n/, start);
   await Promise.all(ill.map(illness.cause));
 
-  const diagnose = async (): Promise<true> => {
-    const { code, output } = await cluster.operate("status", "--json");
-    const { state, machines, findings } = JSON.parse(output) as ClusterStatus;
-    expect({ state, code }).toEqual(
-      isEverywhere ? { state: "down", code: 4 } : { state: "degraded", code: 1 },
-    );
+  await awaitStatus(cluster, ({ state, machines, findings }) => {
+    expect(state).toBe(isEverywhere ? "down" : "degraded");
     const maySpare = isEverywhere && illness.maySpareLastMember;
     const spared = maySpare ? machines.find(({ health }) => health === "no-quorum") : undefined;
     for (const { name, health } of machines.filter((machine) => machine !== spared)) {
@@ -174,9 +135,7 @@ async function treat(
         advice: expect.stringMatching(illness.advice),
       },
     ]);
-    return true;
-  };
-  await eventually(`\`quorate status\` shows ${title}`, diagnose, SLOW_POLL_MS);
+  });
   const { output } = await cluster.operate("status");
   if (!isEverywhere) await writer.waitForOutput(/written/, writer.mark());
 

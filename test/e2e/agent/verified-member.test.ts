@@ -10,19 +10,13 @@ import type { Member } from "#etcd/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
-import {
-  ETCDS,
-  type EtcdBinaries,
-  etcd35,
-  findProgram,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import { etcdctl, NOT_IN_SYNC_YET, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe, retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { formatId, withHexId } from "#wire/proto/member-id.ts";
@@ -178,7 +172,7 @@ test("an etcd with the same cluster ID and CA at a former member's address gets 
   expect(await logins()).toBe("0");
 });
 
-test.for([...ETCDS, ["quorate", quorateNode] as const])(
+test.for(selectPrograms("etcd 3.4", "etcd 3.5", "quorate node"))(
   "%s with authentication proves its identity before it gets the password",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);

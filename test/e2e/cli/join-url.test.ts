@@ -7,11 +7,11 @@ import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#client/signed/join-ur
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { listMemberNames, type Member, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
+import { waitForReport } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { waitForReport } from "../agent/under-join.ts";
 
 function readOrEmpty(path: string): string {
   try {

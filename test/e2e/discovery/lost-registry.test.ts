@@ -1,8 +1,8 @@
 /** The service loses its registry while clusters run. */
 import { expect, test } from "vitest";
-import { waitForReport, withAgent, withAgentAndNode } from "#test/e2e/agent/under-join.ts";
 import { etcd34, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, startMember } from "#test/support/lab/etcd.ts";
+import { waitForReport, withAgent, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { selectByStore } from "#test/support/test-store.ts";

@@ -3,12 +3,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { isRunning, listDescendants, signalProcess } from "#agent/member/process/orphan.ts";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitBackup, toTimeFlag } from "#test/e2e/agent/await-backup.ts";
-import { awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
 import { QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
-import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { type Member, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { awaitBackup, toTimeFlag } from "#test/support/lab/fleet/await-backup.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import type { Program } from "#test/support/lab/program.ts";
@@ -151,26 +152,24 @@ test.for(selectPrograms("etcd 3.5", "quorate node"))(
   async ([, program], context) => {
     const [lab, [kind]] = openLab(context, requireBoth(program, loopDisks));
     const disk = await LoopDisk.open(lab, "disk", "1g", UNFORGIVING);
-    const cluster = await AgentCluster.open(lab, kind, 1);
+    const cluster = await Fleet.open(lab, kind, 1, { tls: "none" });
     const backups = join(disk.dir, "backups");
     const env = { QUORATE_BACKUP_TO: backups };
-    const restart = async (member: Member, loss: Loss): Promise<Member> => {
+    const restart = async (member: Host, loss: Loss): Promise<void> => {
       await reboot(disk, member.program, loss);
-      const restarted = await cluster.start({ ...member, env });
-      await waitUntilReady([restarted]);
-      return restarted;
+      await member.start({ env }).waitForOutput(READY);
     };
 
-    let [member] = await cluster.found({ name: "a", dataDir: join(disk.dir, "a") });
+    const [member] = await cluster.found({ name: "a", dataDir: join(disk.dir, "a") });
     await cluster.put(member, "key", "backed up");
-    member = await restart(member, "everything");
+    await restart(member, "everything");
     const backup = await awaitBackup(backups, 1);
     await cluster.put(member, "key", "overwritten");
-    member = await restart(member, "contents");
+    await restart(member, "contents");
     expect(await cluster.get(member, "key")).toBe("overwritten");
 
     expectExit(await cluster.operate("restore", toTimeFlag(backup), "--skip-backup", "--yes"), 0, /Done/);
-    member = await restart(member, "everything");
+    await restart(member, "everything");
     expect(await cluster.get(member, "key")).toBe("backed up");
     expect(readdirSync(member.dataDir).filter((name) => name.startsWith("aside-"))).toHaveLength(1);
     await awaitHealthy(cluster);

@@ -6,12 +6,12 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { awaitBackup } from "#test/e2e/agent/await-backup.ts";
-import { awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { withAgent } from "#test/e2e/agent/under-join.ts";
 import { type EtcdBinaries, findProgram, QUORATE } from "#test/support/lab/binaries.ts";
 import { PATIENT, READY } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { awaitBackup } from "#test/support/lab/fleet/await-backup.ts";
+import { awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
+import { withAgent } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { withoutSecret } from "#test/support/lab/quorate.ts";

@@ -2,10 +2,10 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startIsolatedCluster } from "#test/e2e/agent/clients/isolated-cluster.ts";
 import { etcd35, findProgram, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { STEADY } from "#test/support/lab/cluster.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
@@ -106,10 +106,12 @@ test("every dashboard panel has data, and every alert rule evaluates without an 
 test("Prometheus scrapes a cluster with a join URL once the comment signs are removed", async (context) => {
   const [lab, [[prometheus, etcd]]] = openLab(
     context,
-    requireBoth(requireBoth(findProgram("prometheus"), etcd35), namespaces),
+    requireBoth(requireBoth(findProgram("prometheus"), etcd35), fleetsNeed),
   );
-  const { ok, place } = await startIsolatedCluster(lab, etcd, 1);
-  await ok("credentials --dir=etcd --wait=1m");
+  const fleet = await Fleet.open(lab, etcd, 1, { hasNamespaces: true });
+  const place = fleet.hub;
+  await fleet.boot();
+  await fleet.issueCredentials("--dir=etcd");
   const config = copyDeployFile(lab, "prometheus/prometheus.yml", {
     "15s": "2s",
     "10.0.1.10": "10.0.1.1",
@@ -131,11 +133,12 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
   const programs = requireBoth(findProgram("prometheus"), findProgram("promtool"));
   const [lab, [[[prometheus, promtool], etcd]]] = openLab(
     context,
-    requireBoth(requireBoth(programs, etcd35), namespaces),
+    requireBoth(requireBoth(programs, etcd35), fleetsNeed),
   );
-  let backupFlags = ["--backup-interval=2s", "--backup-piece-interval=1s"];
-  const getFlags = (address: string): string[] => [`--listen-status=${address}:2385`, ...backupFlags];
-  const { place, machines, start } = await startIsolatedCluster(lab, etcd, 1, getFlags);
+  const fleet = await Fleet.open(lab, etcd, 1, { hasNamespaces: true });
+  const place = fleet.hub;
+  const machine = await fleet.provision({ flags: ["--listen-status=0.0.0.0:2385"] });
+  machine.start({ flags: ["--backup-to=backups", "--backup-interval=2s", "--backup-piece-interval=1s"] });
   const rules = copyDeployFile(lab, "prometheus/alerts.yml", { "for: 15m": "for: 0s", "for: 5m": "for: 0s" });
   const config = copyDeployFile(lab, "prometheus/prometheus.yml", { "15s": "3s", "10.0.1.10": "10.0.1.1" });
   lab.start("prometheus", prometheus, [`--config.file=${config}`, "--storage.tsdb.path=prometheus"], {
@@ -169,9 +172,7 @@ test("Prometheus scrapes an agent without a certificate, and alerts once its bac
   writeFileSync(join(lab.dir, "backups"), "");
   await awaitAlert("ClusterBackupFailing");
 
-  await machines[0]?.stop("SIGTERM");
-  backupFlags = ["--backup-to="];
-  start(1);
+  await machine.restart();
   await awaitAlert("ClusterBackupOverdue");
 });
 

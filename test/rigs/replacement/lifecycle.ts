@@ -55,11 +55,17 @@ const WAITS = /waiting to join.*the cluster is full/;
 export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise<LifecycleResult> {
   const last = must(options.kinds.at(-1), () => "a cluster needs a kind");
   const kinds = [...options.kinds];
-  const fleet = await Fleet.open(lab, { etcdctl: last.etcdctl, hasTls: options.isSecure });
+  const tls = options.isSecure ? "own-ca" : "none";
+  const fleet = await Fleet.open(lab, last, 3, { tls, hasPassword: options.isSecure, hasNamespaces: true });
   const s3 = await startS3(lab, options.weed, { host: CLIENT_ADDRESS, place: fleet.hub });
-  fleet.image = { flags: ["--discovery-fallback=wait", `--backup-to=${s3.bucket}/etcd`], env: s3.env };
+  fleet.image = {
+    flags: ["--discovery-fallback=wait", `--backup-to=${s3.bucket}/etcd`],
+    etcdFlags: ["--snapshot-count=1000"],
+    env: s3.env,
+  };
   const recorder = new WriteRecorder(lab, fleet, options.print);
-  const boot = (after = REPLACE_LATE): Promise<Host> => fleet.boot(kinds.shift() ?? last, after);
+  const boot = (after = REPLACE_LATE): Promise<Host> =>
+    fleet.boot({ kind: kinds.shift() ?? last, flags: [`--replace-after=${after}`] });
   const without = (...gone: readonly Host[]): Host[] => hosts.filter((host) => !gone.includes(host));
 
   let hosts = await recorder.record("found", async () => [await boot(), await boot(), await boot()]);
@@ -90,7 +96,7 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
     ]);
 
   hosts = await recorder.record("grow to 5", async () => {
-    await fleet.type(["resize", "5", "--join-url", fleet.url]);
+    await fleet.succeed("resize 5");
     return [...hosts, await boot(), await boot()];
   });
   if (options.needsSnapshots)
@@ -100,19 +106,23 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
   const successor = await boot();
   await successor.program.waitForOutput(WAITS);
   const leaving = await fleet.findLeader(hosts);
-  const leave = ["leave", "--join-url", fleet.url, "--name", leaving.name];
+  const leave = `leave --name ${leaving.name}`;
   hosts = await recorder.record("the leader leaves", async () => {
-    doesNotMatch(await fleet.type(leave), /answers as/);
+    doesNotMatch(await fleet.succeed(leave), /answers as/);
     return [...without(leaving), successor];
   });
-  const [repeated, spare] = await Promise.all([fleet.run(...leave), boot(), expectToStayOut(leaving)]);
+  const [repeated, spare] = await Promise.all([
+    fleet.operateWith(fleet.credentials, leave),
+    boot(),
+    expectToStayOut(leaving),
+  ]);
   match(`${repeated.code} ${repeated.output}`, /^0 .*is not a member/s);
 
   // This machine still assumes the former size when the vacancies appear.
   await spare.program.waitForOutput(WAITS);
   const five = hosts;
   hosts = await recorder.record("shrink to 3", async () => {
-    await fleet.type(["resize", "3", "--join-url", fleet.url]);
+    await fleet.succeed("resize 3");
     const lists = five.map((host) =>
       eventually("three are left", async () => isThree(await fleet.listMembers(host))),
     );
@@ -177,7 +187,7 @@ export async function runLifecycle(lab: Lab, options: LifecycleOptions): Promise
 async function expectToStayOut(host: Host): Promise<void> {
   // A removed etcd 3.5.16 sometimes hangs while it stops, so the test does not wait for its exit.
   await host.crash();
-  await host.start({ QUORATE_REJOIN: "true" }).waitForExit();
+  await host.start({ env: { QUORATE_REJOIN: "true" } }).waitForExit();
   match(host.program.output, /has left the cluster on purpose/);
 }
 

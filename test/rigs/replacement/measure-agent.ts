@@ -1,10 +1,9 @@
 /** Measures what an agent costs at rest, and how long a replacement, a recovery and a restore take. */
 
 import { match, strictEqual } from "node:assert/strict";
-import { join } from "node:path";
-import { awaitBackup } from "#test/e2e/agent/await-backup.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { awaitBackup } from "#test/support/lab/fleet/await-backup.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import type { Host } from "#test/support/lab/fleet/host.ts";
 import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
@@ -23,10 +22,10 @@ const GENERATION_REVISIONS = 1e12;
 export async function measureAgent(lab: Lab, kind: EtcdBinaries, isSecure: boolean): Promise<void> {
   const printRow = (event: string, value: number, unit: string): void =>
     console.log(`${event.padEnd(48)}${value.toFixed(1).padStart(6)} ${unit}`);
-  const fleet = await Fleet.open(lab, { etcdctl: kind.etcdctl, hasTls: isSecure });
-  const backups = join(lab.dir, "backups");
-  fleet.image = { flags: [`--backup-to=${backups}`], env: {} };
-  const founders = await fleet.found(kind);
+  const tls = isSecure ? "own-ca" : "none";
+  const fleet = await Fleet.open(lab, kind, 3, { tls, hasPassword: isSecure, hasNamespaces: true });
+  fleet.image = { env: fleet.backupEnv };
+  const founders = await fleet.found("infra1", "infra2", "infra3");
   if (isSecure) await fleet.enableAuth(founders[0]);
 
   await pause(WARM_UP_MS);
@@ -40,14 +39,14 @@ export async function measureAgent(lab: Lab, kind: EtcdBinaries, isSecure: boole
   const leader = await fleet.findLeader(founders);
   const [victim, survivor] = founders.filter((host) => host !== leader) as [Host, Host];
   await victim.destroy();
-  const successor = await fleet.boot(kind, `${REPLACE_AFTER_MS}ms`);
+  const successor = await fleet.boot({ flags: [`--replace-after=${REPLACE_AFTER_MS}ms`] });
   const bootMs = Date.now();
   await successor.program.waitForOutput(/promoted the learner/);
   printRow("a replacement, beyond --replace-after", (Date.now() - bootMs - REPLACE_AFTER_MS) / 1000, "s");
   await fleet.settle([leader, survivor, successor]);
 
   await Promise.all([leader.destroy(), successor.destroy()]);
-  const hosts = [survivor, await fleet.boot(kind, "5m"), await fleet.boot(kind, "5m")];
+  const hosts = [survivor, await fleet.boot(), await fleet.boot()];
   await fleet.awaitAnnouncements(hosts.slice(1));
   const time = async (command: string, flag: string, generation: number): Promise<void> => {
     const startMs = Date.now();
@@ -64,7 +63,7 @@ export async function measureAgent(lab: Lab, kind: EtcdBinaries, isSecure: boole
     await fleet.settle(hosts);
   };
   await time("recover", `--gone=${leader.name},${successor.name}`, 2);
-  await awaitBackup(backups, 2);
+  await awaitBackup(fleet.backups, 2);
   await time("restore", "--time=latest", 3);
 }
 

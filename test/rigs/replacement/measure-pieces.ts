@@ -40,10 +40,10 @@ export async function measurePieces(lab: Lab, kind: EtcdBinaries): Promise<void>
 /** Destroys all machines at the worst moment, which is just before a piece. */
 async function measureLoss(lab: Lab, kind: EtcdBinaries): Promise<void> {
   if (seaweedfs.type === "missing") throw new Error(seaweedfs.reason);
-  const fleet = await Fleet.open(lab, { etcdctl: kind.etcdctl, hasTls: "derived" });
+  const fleet = await Fleet.open(lab, kind, 3, { hasNamespaces: true });
   const s3 = await startS3(lab, seaweedfs.value, { host: CLIENT_ADDRESS, place: fleet.hub });
   fleet.image = { flags: [`--backup-to=${s3.bucket}`], env: s3.env };
-  const founders = await fleet.found(kind);
+  const founders = await fleet.found("infra1", "infra2", "infra3");
   const recorder = new WriteRecorder(lab, fleet, () => undefined);
   await recorder.startWriting(0);
   const countPieces = async (): Promise<number> =>
@@ -58,16 +58,10 @@ async function measureLoss(lab: Lab, kind: EtcdBinaries): Promise<void> {
   await Promise.all(founders.map((host) => host.destroy()));
   await recorder.stopWriting();
 
-  const hosts = [await fleet.boot(kind, "5m")];
+  const hosts = [await fleet.boot()];
   await fleet.awaitAnnouncements(hosts);
   const gone = founders.map(({ name }) => name).join(",");
-  const { code, output } = await fleet.run(
-    "recover",
-    `--join-url=${fleet.url}`,
-    "--yes",
-    `--gone=${gone}`,
-    "--size=1",
-  );
+  const { code, output } = await fleet.operate("recover", "--yes", `--gone=${gone}`, "--size=1");
   strictEqual(code, 0, output);
   const { writes } = recorder;
   const lost = await recorder.findMissingWrites(hosts);

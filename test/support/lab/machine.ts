@@ -88,8 +88,8 @@ export class Machine implements Place {
     const hold = ["--net", "sh", "-c", "echo ready; exec sleep infinity"];
     this.#holder = this.#lab.start(`machine ${this.name}`, "unshare", hold, inHub);
     await this.#holder.waitForOutput(/^ready/);
-    const cable = `ip link add ${this.name} type veth peer name eth0 netns ${this.#holder.pid}
-ip link set ${this.name} master hub up`;
+    const cable = `ip link add name ${this.name} type veth peer name eth0 netns ${this.#holder.pid}
+ip link set dev ${this.name} master hub up`;
     await this.#lab.ok("sh", ["-ec", cable], inHub);
     // With arp_notify, the neighbours learn a replacement's MAC address at once.
     await this.configure(`echo 1 > /proc/sys/net/ipv4/conf/eth0/arp_notify
@@ -112,7 +112,7 @@ ip address add ${this.address}/16 dev eth0; ip link set lo up; ip link set eth0 
 
   /** Removes the machine without closing its connections, as a power failure does. */
   async unplug(): Promise<void> {
-    await this.#lab.ok("ip", ["link", "delete", this.name], { place: this.#hub });
+    await this.#lab.ok("ip", ["link", "delete", "dev", this.name], { place: this.#hub });
     await this.#holder?.stop("SIGKILL");
   }
 

@@ -1,61 +1,38 @@
 /** Real clients connect with the files and the variables of `quorate credentials`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import {
-  etcd34,
-  etcd35,
-  etcd36,
-  etcd37,
-  findGrpcio,
-  quorateNode,
-  requireBoth,
-} from "#test/support/lab/binaries.ts";
-import { PATIENT, PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
+import { findGrpcio, requireBoth } from "#test/support/lab/binaries.ts";
+import { PATIENT } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
-import { kubernetes, startKubernetes } from "#test/support/lab/kubernetes.ts";
+import { type ClientVariables, Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { namespaces } from "#test/support/lab/namespace.ts";
-import { type IsolatedCluster, startIsolatedCluster } from "./isolated-cluster.ts";
-
-type Variables = Record<`ETCDCTL_${"ENDPOINTS" | "CACERT" | "CERT" | "KEY"}`, string>;
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
 const grpcio = findGrpcio();
 
-async function issue({ ok }: IsolatedCluster, flags: string): Promise<Variables> {
-  return JSON.parse(
-    /^\{.*^\}/ms.exec(await ok(`credentials --format=json --wait=1m ${flags}`))?.[0] ?? "",
-  ) as Variables;
-}
-
 /** Gives the user "app" the keys that begin with `prefix`. */
-async function enableUsers({ ok }: IsolatedCluster, prefix: string): Promise<void> {
+async function enableUsers(cluster: Fleet, member: Host, prefix: string): Promise<void> {
   const lines = [
-    "user add root --no-password",
     "user add app:secret",
     "role add app",
     `role grant-permission app --prefix readwrite ${prefix}`,
     "user grant-role app app",
-    "auth enable",
   ];
-  for (const line of lines) await ok(`ctl ${line}`, PATIENT_VARIABLES);
+  for (const line of lines) await cluster.etcdctl(member, ...line.split(" "));
+  await cluster.enableAuth(member);
 }
 
-test.for([
-  ["etcd 3.4", etcd34],
-  ["etcd 3.5", etcd35],
-  ["etcd 3.6", etcd36],
-  ["etcd 3.7", etcd37],
-  ["quorate node", quorateNode],
-] as const)(
+test.for(selectPrograms("etcd 3.6", "etcd 3.5", "etcd 3.4", "etcd 3.7", "quorate node"))(
   "etcdctl, curl, etcd3 and grpcio use an application's certificate at %s, with and without users",
   async ([, found], context) => {
-    const [lab, [[etcd, python]]] = openLab(context, requireBoth(requireBoth(found, grpcio), namespaces));
-    const cluster = await startIsolatedCluster(lab, etcd, 1);
-    const { place, service, joinUrl } = cluster;
-    const named = await issue(cluster, "--name=app --dir=named");
-    const nameless = await issue(cluster, "--dir=nameless");
+    const [lab, [[etcd, python]]] = openLab(context, requireBoth(requireBoth(found, grpcio), fleetsNeed));
+    const cluster = await Fleet.open(lab, etcd, 1, { hasNamespaces: true });
+    const { hub: place, domain } = cluster;
+    const [member] = await cluster.found("infra1");
+    const named = await cluster.issueCredentials("--name=app", "--dir=named");
+    const nameless = await cluster.issueCredentials("--dir=nameless");
     const { ETCDCTL_ENDPOINTS: endpoint, ...files } = named;
-    const domain = await service.fetchDomain(joinUrl);
     await eventually(
       "DNS lists the member",
       async () =>
@@ -79,7 +56,7 @@ test.for([
       await run(named, process.execPath, join(import.meta.dirname, "put-program.ts"), key),
       await run(named, python, join(import.meta.dirname, "put.py"), key),
     ];
-    const curl = (own: Variables, ...args: string[]): Promise<string> =>
+    const curl = (own: ClientVariables, ...args: string[]): Promise<string> =>
       run(
         {},
         "curl",
@@ -102,7 +79,7 @@ test.for([
         /^curl: \((?:16|35|52|55|56)\)/,
       );
 
-    await enableUsers(cluster, "app/");
+    await enableUsers(cluster, member, "app/");
     expect(await putWithEach("app/a")).toEqual(allMatch(/^OK$/m));
     expect(await putWithEach("other")).toEqual(allMatch(/permission denied/));
     expect(await curl(named, ...put)).toContain("CommonName of client");
@@ -118,35 +95,9 @@ test.for([
     const { token } = JSON.parse(login) as { token: string };
     expect(await curl(nameless, "-H", `Authorization: ${token}`, ...put)).toContain('"revision"');
     expect(await curl(nameless, `${endpoint}/metrics`)).toContain("etcd_server_has_leader 1");
-    expect(await cluster.ok("ctl put other v", PATIENT_VARIABLES)).toBe("OK");
-    expect((await cluster.run("ctl --user=app:secret put other v", PATIENT_VARIABLES)).output).toContain(
+    expect(await cluster.succeed("ctl put other v")).toBe("OK");
+    expect((await cluster.operate("ctl --user=app:secret put other v")).output).toContain(
       "permission denied",
     );
   },
 );
-
-test("kube-apiserver uses an application's certificate, with and without users", async (context) => {
-  const [lab, [[etcd, programs]]] = openLab(
-    context,
-    requireBoth(requireBoth(etcd35, kubernetes), namespaces),
-  );
-  const cluster = await startIsolatedCluster(lab, etcd, 1);
-  const variables = await issue(cluster, "--name=app --dir=app");
-  const kubectl = await startKubernetes(
-    lab,
-    programs,
-    cluster.place,
-    [variables.ETCDCTL_ENDPOINTS],
-    [
-      `--etcd-cafile=${variables.ETCDCTL_CACERT}`,
-      `--etcd-certfile=${variables.ETCDCTL_CERT}`,
-      `--etcd-keyfile=${variables.ETCDCTL_KEY}`,
-    ],
-  );
-  await kubectl("create", "namespace", "before");
-  await enableUsers(cluster, "/registry/");
-  await kubectl("create", "namespace", "after");
-  expect(await cluster.ok("ctl get --prefix --keys-only /registry/namespaces/", PATIENT_VARIABLES)).toMatch(
-    /after.*before/s,
-  );
-});

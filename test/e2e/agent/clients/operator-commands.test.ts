@@ -3,76 +3,90 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitBackup } from "#test/e2e/agent/await-backup.ts";
-import { awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
-import { PATIENT_VARIABLES, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
+import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { STEADY } from "#test/support/lab/cluster.ts";
+import { PATIENT_VARIABLES, READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { awaitBackup } from "#test/support/lab/fleet/await-backup.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import { expectExit } from "#test/support/lab/fleet/operator.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { namespaces } from "#test/support/lab/namespace.ts";
-import { startIsolatedCluster } from "./isolated-cluster.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
-test("ctl, backup, restore, resize and leave need only the join URL, also with users", async (context) => {
-  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
-  const { run, ok } = await startIsolatedCluster(lab, etcd, 3);
-  const ctl = (line: string): Promise<string> => ok(`ctl ${line}`, PATIENT_VARIABLES);
-  const operator = { operate: (...words: string[]) => run(words.join(" ")) };
-  expect(await ok("ctl --command-timeout=1m put greeting hello")).toMatch(/^OK$/m);
-  await awaitBackup(join(lab.dir, "backups"), 1);
-  expect(await ok("backup list")).toMatch(/^TIME .* MACHINES\n.* infra1,infra2,infra3$/m);
-  expect(await ok("backup fetch --backup-from=backups fetched.db")).toContain("saved at fetched.db");
-  expect(await ok("restore --time=latest --yes")).toContain("has 3 of 3 members");
-  expect(await ctl("put greeting again")).toBe("OK");
-  await ctl("user add root --no-password");
-  await ctl("auth enable");
-  await awaitHealthy(operator);
+test.for(selectPrograms("etcd 3.5", "quorate node"))(
+  "with users, the commands need only the join URL, and their advice works without the service: %s",
+  async ([, found], context) => {
+    const [lab, etcd] = openLab(context, found);
+    const cluster = await Fleet.open(lab, etcd, 3);
+    const { service } = cluster;
+    cluster.image = { etcdFlags: STEADY, env: cluster.backupEnv };
+    const [a, b, c] = await Promise.all([cluster.boot("a"), cluster.boot("b"), cluster.boot("c")]);
+    const ctl = (line: string): Promise<string> => cluster.succeed(`ctl ${line}`);
+    // This command waits for the cluster to form.
+    expectExit(await cluster.operateWith({}, "ctl --command-timeout=1m put greeting hello"), 0, /^OK$/m);
+    await awaitBackup(cluster.backups, 1);
+    expect(await cluster.succeed("backup list")).toMatch(/^TIME .* MACHINES\n.* a,b,c$/m);
+    await cluster.enableAuth(a);
+    await cluster.awaitReport([a, b, c]);
 
-  expect((await ctl("endpoint health --cluster")).match(/https:\S+ is healthy/g)).toHaveLength(3);
-  const follower = /^\S+ (\w+), .*, false, false,/m.exec(await ctl("endpoint status --cluster"))?.[1];
-  expect(await ctl(`move-leader ${follower}`)).toContain(`to ${follower}`);
-  expect(await ctl("snapshot save saved.db")).toContain("Snapshot saved");
-  expect(await ctl(`lock mutex -- ${QUORATE} ctl get greeting`)).toBe("greeting\nagain");
-  await ok("ctl snapshot status saved.db", { QUORATE_JOIN_URL: "quorate://damaged" });
+    expect((await ctl("endpoint health --cluster")).match(/https:\S+ is healthy/g)).toHaveLength(3);
+    const follower = /^\S+ (\w+), .*, false, false,/m.exec(await ctl("endpoint status --cluster"))?.[1];
+    expect(await ctl(`move-leader ${follower}`)).toContain(`to ${follower}`);
+    expect(await ctl("snapshot save saved.db")).toContain("Snapshot saved");
+    expect(await ctl(`lock mutex -- ${QUORATE} ctl get greeting`)).toBe("greeting\nhello");
+    const damaged = { QUORATE_JOIN_URL: "quorate://damaged" };
+    expect(await cluster.operateWith(damaged, "ctl snapshot status saved.db")).toMatchObject({ code: 0 });
 
-  expect(await ok("leave", { ETCD_DATA_DIR: "infra1.etcd" })).toContain("Removed infra1");
-  expect(await ok("leave", { ETCD_DATA_DIR: "infra1.etcd" })).toContain("is not a member");
-  expect(await ok("resize 1")).toContain("Removed infra3");
-  expect(await ctl("member list")).toMatch(/^\w+, started, infra2, .*$/);
-});
+    service.program.kill("SIGSTOP");
+    const [, id] = expectExit(
+      await cluster.operateWith({ ETCD_DATA_DIR: a.dataDir }, "leave"),
+      0,
+      /Removed a \((\w+)\)/,
+    );
+    await a.program.waitForExit();
+    await service.program.stop("SIGKILL");
+    expect(await cluster.succeed("leave", `--data-dir=${a.dataDir}`)).toContain(`${id} is not a member`);
 
-test("without the discovery service, the commands work on a member, and their advice works elsewhere", async (context) => {
-  const [lab, [etcd]] = openLab(context, requireBoth(etcd35, namespaces));
-  const { run, ok, service, joinUrl } = await startIsolatedCluster(lab, etcd, 1);
-  await ok("ctl --command-timeout=1m put a b");
-  await service.program.stop();
+    const machine = `--machine=${b.address}`;
+    expectExit(await cluster.operate("leave --name=c"), 1, /as root on a member, or set --machine/);
+    expectExit(await cluster.operate("leave --name=other", machine), 1, /other is not a member.*\bb\b/s);
+    expectExit(
+      await cluster.operate("leave --name=c --timeout=5s", machine),
+      1,
+      /not finished after 5s: the cluster has 2 of 3 voting members.*--force/s,
+    );
+    expectExit(
+      await cluster.operateWith({}, "ctl get greeting"),
+      1,
+      /hint: .*as root on a member, or add --endpoints HOST:2379 .* --secret-file/,
+    );
+    const onMember = { ...PATIENT_VARIABLES, ETCD_DATA_DIR: b.dataDir };
+    expectExit(await cluster.operateWith(onMember, "ctl get greeting"), 0, /^greeting\nhello\n$/);
+    writeFileSync(join(lab.dir, "join-url"), cluster.joinUrl);
+    expect(await ctl(`--secret-file=join-url --endpoints=${b.address}:2379 get greeting`)).toBe(
+      "greeting\nhello",
+    );
+    expect(await cluster.succeed("credentials --dir=app")).toMatch(
+      /ETCDCTL_ENDPOINTS is left out.*--machine/,
+    );
+    const [, endpoints] = expectExit(
+      await cluster.operate("credentials --dir=app", machine),
+      0,
+      /^export ETCDCTL_ENDPOINTS=(.+)$/m,
+    );
+    expect(endpoints?.split(",").toSorted()).toEqual([b.clientUrl, c.clientUrl]);
 
-  expectExit(
-    await run("ctl get a"),
-    1,
-    /hint: .*as root on a member, or add --endpoints HOST:2379 .* --secret-file/,
-  );
-  expect(await ok("ctl get a", { ...PATIENT_VARIABLES, ETCD_DATA_DIR: "infra1.etcd" })).toBe("a\nb");
-  writeFileSync(join(lab.dir, "join-url"), joinUrl);
-  expect(await ok("ctl --secret-file=join-url --endpoints=10.0.1.1:2379 get a", PATIENT_VARIABLES)).toBe(
-    "a\nb",
-  );
-  expect(await ok("credentials --dir=app")).toMatch(/ETCDCTL_ENDPOINTS is left out.*--machine/);
-  expect(await ok("credentials --dir=app --machine=10.0.1.1")).toContain(
-    "export ETCDCTL_ENDPOINTS=https://10.0.1.1:2379\n",
-  );
-  expectExit(await run("leave --name=other"), 1, /--machine/);
-  expectExit(await run("leave --name=other --machine=10.0.1.1"), 1, /other is not a member.*infra1/s);
-});
+    await service.restart("SIGKILL");
+    expect(await cluster.succeed("resize 1")).toContain("Removed c");
+    expect(await cluster.listMembers(b)).toMatchObject([{ name: "b" }]);
+  },
+);
 
 test("with the operator's own CA, errors name the flags, and root on a member needs none", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 1, { hasTls: true });
-  const [member] = await cluster.found({ name: "infra1" });
-  const run = (line: string, env = {}) =>
-    lab.run(QUORATE, line.split(" "), {
-      env: { ...PATIENT_VARIABLES, QUORATE_JOIN_URL: cluster.joinUrl, ...env },
-    });
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "own-ca" });
+  const [member] = await cluster.found("infra1");
+  const run = (line: string, env = {}) => cluster.operateWith({ ...PATIENT_VARIABLES, ...env }, line);
   const onMember = { ETCD_DATA_DIR: member.dataDir };
 
   for (const [line, code] of [
@@ -98,10 +112,9 @@ test("with the operator's own CA, errors name the flags, and root on a member ne
 
 test("ctl uses a plain cluster unless TLS is demanded, and never writes to another cluster at its address", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 1);
-  const [member] = await cluster.found({ name: "infra1" });
-  const put = (...flags: string[]) =>
-    cluster.operate("ctl", "--dial-timeout=30s", "--command-timeout=30s", ...flags, "put", "a", "b");
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "none" });
+  const [member] = await cluster.found("infra1");
+  const put = (...flags: string[]) => cluster.operate("ctl", ...flags, "put", "a", "b");
   expectExit(await put(), 0, /OK/);
   expectExit(await put("--insecure-transport=false"), 1, /no member .* with TLS/);
   expectExit(await cluster.operate("credentials", "--dir=app"), 1, /in plain text/);
@@ -112,14 +125,13 @@ test("ctl uses a plain cluster unless TLS is demanded, and never writes to anoth
   );
 
   await member.program.stop();
-  const flags = [`--initial-cluster=other=${member.peerUrl}`];
-  const foreignMember = await startMember(lab, etcd, {
-    ...member,
-    name: "other",
-    dataDir: join(lab.dir, "other"),
-    flags,
-  });
-  await waitUntilReady([foreignMember]);
+  await lab
+    .start("other", etcd.etcd, [
+      "--name=other",
+      `--initial-cluster=other=${member.peerUrl}`,
+      ...member.listUrlFlags("http"),
+    ])
+    .waitForOutput(READY);
   expectExit(await put(), 1, /another cluster runs at the reported addresses/);
-  expect(await cluster.get(foreignMember, "a")).toBeUndefined();
+  expect(await cluster.get(member, "a")).toBeUndefined();
 });

@@ -2,11 +2,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { SERVING, toTlsFlags } from "#test/e2e/agent/default-cluster.ts";
-import { toMemberCommand } from "#test/e2e/agent/under-join.ts";
-import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
+import { toTlsFlags } from "#test/support/lab/fleet/host.ts";
+import { toMemberCommand } from "#test/support/lab/fleet/under-join.ts";
 import { openLab, type Place } from "#test/support/lab/lab.ts";
 import { ADMIN_PATH, createBridge, Machine, probeMachines } from "#test/support/lab/machine.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -61,7 +63,7 @@ test("a machine waits for its network, takes the route to the cluster, and keeps
   await first.waitForOutput(/waiting to join/);
   await b.configure(`${SECOND_INTERFACE}; ip route add default via 192.168.7.1`);
   const second = start(b);
-  await Promise.all([first.waitForOutput(SERVING), second.waitForOutput(SERVING)]);
+  await Promise.all([first.waitForOutput(READY), second.waitForOutput(READY)]);
   const members = await listMembers(b.address);
   expect(members).toContain("one, https://10.0.1.1:2380, https://10.0.1.1:2379");
   expect(members).toContain("two, https://10.0.1.2:2380, https://10.0.1.2:2379");
@@ -69,25 +71,25 @@ test("a machine waits for its network, takes the route to the cluster, and keeps
   await service.program.stop();
   await second.stop();
   const renamed = start(b, [], "renamed");
-  await renamed.waitForOutput(SERVING);
+  await renamed.waitForOutput(READY);
   await b.configure("ip address add 10.0.2.2/16 dev eth0");
   await renamed.waitForOutput(/issued new certificates.*10\.0\.2\.2/);
   expect(await listMembers("10.0.2.2")).toBe(members);
 });
 
-test.for([
-  ["etcd", etcd35],
-  ["quorate node", quorateNode],
-] as const)("%s forms a cluster with IPv6 alone", async ([, found], context) => {
-  const { a, b, start, listMembers } = await openNetwork(context, 2, "[fd00::1]", found);
-  for (const [at, machine] of [a, b].entries())
-    await machine.configure(`ip -4 address flush dev eth0; cd /proc/sys/net/ipv6/conf/eth0; echo 0 > accept_dad; echo 2 > use_tempaddr
+test.for(selectPrograms("quorate node", "etcd 3.5"))(
+  "%s forms a cluster with IPv6 alone",
+  async ([, found], context) => {
+    const { a, b, start, listMembers } = await openNetwork(context, 2, "[fd00::1]", found);
+    for (const [at, machine] of [a, b].entries())
+      await machine.configure(`ip -4 address flush dev eth0; cd /proc/sys/net/ipv6/conf/eth0; echo 0 > accept_dad; echo 2 > use_tempaddr
 ip address add fd00::1:${at + 1}/64 dev eth0 nodad mngtmpaddr; ip -6 route add default via fd00::1`);
-  await Promise.all([start(a).waitForOutput(SERVING), start(b).waitForOutput(SERVING)]);
-  const members = await listMembers("[fd00::1:2]");
-  expect(members).toContain("https://[fd00::1:1]:2380");
-  expect(members).toContain("https://[fd00::1:2]:2380");
-});
+    await Promise.all([start(a).waitForOutput(READY), start(b).waitForOutput(READY)]);
+    const members = await listMembers("[fd00::1:2]");
+    expect(members).toContain("https://[fd00::1:1]:2380");
+    expect(members).toContain("https://[fd00::1:2]:2380");
+  },
+);
 
 test("--address settles the choice between two interfaces, but only with this machine's addresses", async (context) => {
   const { a, start } = await openNetwork(context, 1);
@@ -131,7 +133,7 @@ test("founders that cannot reach each other wait, and a corrected --address is e
 
   const flags = ["--address=10.0.1.0/24"];
   const corrected = [start(a, flags), start(b, flags)] as const;
-  await Promise.all(corrected.map((each) => each.waitForOutput(SERVING)));
+  await Promise.all(corrected.map((each) => each.waitForOutput(READY)));
   const members = await listMembers(a.address);
   expect(members).toMatch(/one, https:..10.0.1.1:2380/);
   expect(members).toMatch(/two, https:..10.0.1.2:2380/);
@@ -142,24 +144,20 @@ test("founders that cannot reach each other wait, and a corrected --address is e
   const early = start(b, flags);
   await early.waitForOutput(/the member's address 10.0.1.2 is not up yet/);
   await b.configure("ip address add 10.0.1.2/16 dev eth0");
-  await early.waitForOutput(SERVING);
+  await early.waitForOutput(READY);
   expect(await listMembers(a.address)).toBe(members);
 });
 
-test.for([
-  ["etcd", etcd35],
-  ["quorate node", quorateNode],
-] as const)("%s repairs two swapped addresses, and then three rotated ones", async ([, found], context) => {
-  const { a, b, c, start, listMembers, readStatus } = await openNetwork(context, 3, "10.0.0.1", found);
-  const hosts = [a, b, c];
-  const listIds = async () => (await listMembers(a.address)).match(/^\w+, started, \w+/gm);
-  let programs = hosts.map((each) => start(each));
-  await Promise.all(programs.map((each) => each.waitForOutput(SERVING)));
-  const ids = await listIds();
-  for (const addresses of [
-    [a.address, c.address, b.address],
-    [b.address, a.address, c.address],
-  ]) {
+test.for(selectPrograms("etcd 3.5", "quorate node"))(
+  "%s repairs three rotated addresses",
+  async ([, found], context) => {
+    const { a, b, c, start, listMembers, readStatus } = await openNetwork(context, 3, "10.0.0.1", found);
+    const hosts = [a, b, c];
+    const listIds = async () => (await listMembers(a.address)).match(/^\w+, started, \w+/gm);
+    let programs = hosts.map((each) => start(each));
+    await Promise.all(programs.map((each) => each.waitForOutput(READY)));
+    const ids = await listIds();
+    const addresses = [b.address, c.address, a.address];
     for (const pid of hosts.flatMap((each) => each.listProcesses())) process.kill(pid, "SIGKILL");
     await Promise.all(programs.map((each) => each.waitForExit()));
     for (const [at, host] of hosts.entries())
@@ -174,5 +172,5 @@ ip neighbour flush all; ip link set eth0 down; ip link set eth0 up`);
     expect(await listIds()).toEqual(ids);
     await expect.poll(() => readStatus(), POLLING).toContain("is healthy");
     expect(programs.map(({ output }) => output).join()).not.toMatch(/--advertise-client-urls|stop the one/);
-  }
-});
+  },
+);

@@ -2,10 +2,10 @@
 import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { withAgent } from "#test/e2e/agent/under-join.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
+import { withAgent } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";

@@ -3,34 +3,31 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitBackup, awaitPiece } from "#test/e2e/agent/await-backup.ts";
-import { awaitFindings, awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { waitForReport } from "#test/e2e/agent/under-join.ts";
-import { etcd34, etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
-import { openLab } from "#test/support/lab/lab.ts";
-
-async function enableUsers(cluster: AgentCluster, member: Parameters<AgentCluster["get"]>[0]): Promise<void> {
-  for (const command of ["user add root:secret", "role add root", "user grant-role root root", "auth enable"])
-    await cluster.etcdctl(member, ...command.split(" "));
-}
+import { awaitBackup, awaitPiece } from "#test/support/lab/fleet/await-backup.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { awaitFindings, awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
+import { type Finished, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 
 /** Waits until the token's report has this fault, or none. */
 async function awaitReported(
-  cluster: AgentCluster,
-  names: string[],
+  cluster: Fleet,
+  hosts: readonly Host[],
   fault: string | undefined,
 ): Promise<void> {
   await eventually(`the report says: ${fault}`, async () => {
-    expect((await waitForReport(cluster.joinUrl, ...names)).health?.backupFault).toBe(fault);
+    expect((await cluster.awaitReport(hosts)).health?.backupFault).toBe(fault);
     return true;
   });
 }
 
 test("backup now puts the last write into every destination, with TLS and users, and without the service", async (context) => {
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
-  const cluster = await AgentCluster.open(lab, etcd, 3, { hasTls: true, hasUsers: true });
+  const cluster = await Fleet.open(lab, etcd, 3, { tls: "own-ca", hasPassword: true });
   const own = mkdtempSync(join(lab.dir, "own-"));
   const [a, b, c] = await cluster.found(
     { name: "a", env: cluster.backupEnv },
@@ -43,11 +40,11 @@ test("backup now puts the last write into every destination, with TLS and users,
     await expect
       .poll(() => readFileSync(join(dataDir, "agent/state.json"), "utf8"))
       .toContain('"generation": 1');
-  await enableUsers(cluster, a);
+  await cluster.enableAuth(a);
   await cluster.service.program.stop("SIGKILL");
 
   const revision = await cluster.put(a, "key", "the last write");
-  const machine = `--machine=127.0.0.1:${a.agentPort}`;
+  const machine = `--machine=${a.address}`;
   const row = `20\\S+Z +\\S+ \\w+ +1 +${revision} +`;
   const table = new RegExp(`^TIME +SIZE +GENERATION +REVISION +MACHINES\\n${row}a,b\\n${row}c\\n$`);
   expectExit(await cluster.operate("backup now", machine), 0, table);
@@ -79,12 +76,11 @@ test("backup now puts the last write into every destination, with TLS and users,
 
 test("a changed password and a lost --backup-to make the cluster degraded, and --backup-to none does not", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 1, { hasUsers: true });
-  const [a] = await cluster.found({
-    name: "a",
-    env: { ...cluster.backupEnv, QUORATE_BACKUP_INTERVAL: "2s" },
-  });
-  await enableUsers(cluster, a);
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "none", hasPassword: true });
+  const a = await cluster.provision("a");
+  a.start({ env: { ...cluster.backupEnv, QUORATE_BACKUP_INTERVAL: "2s" } });
+  await cluster.awaitReport([a]);
+  await cluster.enableAuth(a);
   await awaitBackup(cluster.backups, 1);
 
   await lab.ok(
@@ -95,6 +91,7 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
     },
   );
   cluster.credentials["ETCDCTL_USER"] = "root:new";
+  await a.program.waitForOutput(/the backup failed/);
   await awaitFindings(cluster, ["backup_failed"]);
   // Without the password, the member cannot report either, and announces that instead.
   await eventually("the token is degraded", async () => {
@@ -102,24 +99,24 @@ test("a changed password and a lost --backup-to make the cluster degraded, and -
     return status.includes('"degraded"') || undefined;
   });
 
-  await a.program.stop();
-  const without = await cluster.start({ ...a, env: {} });
-  await awaitFindings(cluster, ["backups_off"], `--machine=127.0.0.1:${a.agentPort}`);
-  await awaitReported(cluster, ["a"], "the backups have been switched off on a");
+  await a.restart({ env: cluster.credentials });
+  await a.program.waitForOutput(READY);
+  await awaitFindings(cluster, ["backups_off"], `--machine=${a.address}`);
+  await awaitReported(cluster, [a], "the backups have been switched off on a");
   expectExit(await cluster.operate("doctor"), 1, /--backup-to none/);
   expectExit(await cluster.operate("backup now"), 1, /with --backup-to/);
 
-  await without.program.stop();
-  await cluster.start({ ...a, env: { QUORATE_BACKUP_TO: "none" } });
+  await a.restart({ env: { ...cluster.credentials, QUORATE_BACKUP_TO: "none" } });
+  await a.program.waitForOutput(READY);
   await awaitHealthy(cluster);
-  await awaitReported(cluster, ["a"], undefined);
-  expect((await waitForReport(cluster.joinUrl, "a")).lastBackup).toBeUndefined();
+  await awaitReported(cluster, [a], undefined);
+  expect((await cluster.awaitReport([a])).lastBackup).toBeUndefined();
 });
 
-test("a rehearsal with production's secret and destination leaves production's backups and its restore alone", async (context) => {
+test("a rehearsal with production's secret and destination leaves production's backups alone, and makes `latest` doubtful", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 1);
-  const env = { ...cluster.backupEnv, QUORATE_BACKUP_INTERVAL: "2s" };
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "none" });
+  const env = { ...cluster.backupEnv, QUORATE_BACKUP_PIECE_INTERVAL: "off" };
   const [a] = await cluster.found({ name: "a", env: { ...env, QUORATE_BACKUP_KEEP: "100" } });
   await cluster.put(a, "key", "production");
   expectExit(await cluster.operate("backup now"), 0, / a\n$/);
@@ -131,27 +128,23 @@ test("a rehearsal with production's secret and destination leaves production's b
 
   // The machine knows the secret, but reaches neither the service nor the member.
   const isolated = cluster.joinUrl.replace(/:\d+$/, ":1");
-  const drill = await cluster.start({
+  const drill = await cluster.boot({
     name: "drill",
-    joinUrl: isolated,
-    env: { ...env, QUORATE_BACKUP_KEEP: "1" },
+    env: { ...env, QUORATE_JOIN_URL: isolated, QUORATE_BACKUP_KEEP: "1" },
   });
   await drill.program.waitForOutput(/waiting|cannot/);
-  const restore = [
-    "restore",
-    `--join-url=${isolated}`,
-    `--machine=127.0.0.1:${drill.agentPort}`,
-    "--time=latest",
-  ];
-  expectExit(await lab.run(QUORATE, [...restore, "--size=1", "--yes"]), 0, /Done/);
+  const rehearse = (command: string): Promise<Finished> =>
+    cluster.operateWith({ QUORATE_JOIN_URL: isolated }, command, `--machine=${drill.address}`);
+  expectExit(await rehearse("restore --time=latest --size=1 --yes"), 0, /Done/);
+  await awaitBackup(cluster.backups, 2);
   await cluster.put(drill, "key", "rehearsal");
-  const count = list(1).length;
-  await eventually("production has gone on", () =>
-    Promise.resolve(observe(list(1)).length >= count + 3 || undefined),
-  );
+  for (let count = 0; count < 2; count++) expectExit(await rehearse("backup now"), 0, / drill\n$/);
+  // Pruning leaves the rehearsal's newest backup, and the first one, which shows when the copy began.
+  await expect.poll(() => list(2)).toHaveLength(2);
   await drill.program.stop();
+  await cluster.succeed("backup now");
   expect(list(1)).toEqual(expect.arrayContaining(before));
-  expect(list(2)).not.toEqual([]);
+  expect(list(2)).toHaveLength(2);
   await awaitHealthy(cluster);
 
   const file = join(lab.dir, "snapshot.db");
@@ -161,22 +154,16 @@ test("a rehearsal with production's secret and destination leaves production's b
   const [, time] = expectExit(await cluster.operate("backup fetch", from, file), 1, doubt);
   expectExit(await cluster.operate("backup fetch", from, `--time=${time}`, file), 0, /saved at/);
   expect(readFileSync(file).includes("rehearsal")).toBe(false);
-  expectExit(await cluster.operate("restore", "--time=latest", "--yes"), 0, /Done/);
-  expect(await cluster.get(a, "key")).toBe("production");
 });
 
-test.for([
-  ["etcd 3.4", etcd34],
-  ["a node", quorateNode],
-] as const)(
+test.for(selectPrograms("etcd 3.4", "quorate node"))(
   "%s gets a new full backup when users are enabled, which raises no auth revision",
   async ([, found], context) => {
     const [lab, etcd] = openLab(context, found);
-    const cluster = await AgentCluster.open(lab, etcd, 1, { hasUsers: true });
-    const [founder] = await cluster.found({ name: "a" });
-    for (const command of ["user add root:secret", "role add root", "user grant-role root root"])
-      await cluster.etcdctl(founder, ...command.split(" "));
-    const a = await cluster.beginBackups(founder);
+    const cluster = await Fleet.open(lab, etcd, 1, { tls: "none", hasPassword: true });
+    const [a] = await cluster.found("a");
+    await cluster.addRootUser(a);
+    await cluster.beginBackups(a);
     await cluster.etcdctl(a, "auth", "enable");
     await a.program.waitForOutput(/(saved a backup.*){2}/s);
     await awaitPiece(cluster.backups, await cluster.put(a, "key", "as root"));

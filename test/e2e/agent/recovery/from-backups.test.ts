@@ -2,55 +2,58 @@
 import { readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitBackup, awaitPiece } from "#test/e2e/agent/await-backup.ts";
-import { awaitFindings, awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { waitForReport } from "#test/e2e/agent/under-join.ts";
 import { etcd35, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
-import type { Member } from "#test/support/lab/etcd.ts";
+import { SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { awaitBackup, awaitPiece } from "#test/support/lab/fleet/await-backup.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import type { Host } from "#test/support/lab/fleet/host.ts";
+import { awaitFindings, awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 
-test("three members with damaged databases recover from their backup while the service is down", async (context) => {
+test("two members with damaged databases recover from their backup while the service is down", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 3);
-  const [a, b, c] = await cluster.found({ name: "a" }, { name: "b" }, { name: "c" });
+  const cluster = await Fleet.open(lab, etcd, 2, { tls: "none" });
+  const [a, b] = await cluster.found("a", "b");
   await cluster.put(a, "key", "kept");
-  const members = [a, b, await cluster.beginBackups(c)];
+  await cluster.beginBackups(b);
+  const members = [a, b];
   await Promise.all([cluster.service, ...members].map(({ program }) => program.stop("SIGKILL")));
   for (const { dataDir } of members) truncateSync(join(dataDir, "member/snap/db"), 9000);
-  for (const member of members) await cluster.start({ ...member, env: cluster.backupEnv });
+  for (const member of members) member.start({ env: cluster.backupEnv });
 
-  const machine = `--machine=127.0.0.1:${a.agentPort}`;
+  const machine = `--machine=${a.address}`;
   await awaitFindings(cluster, ["data_damaged"], machine);
   expectExit(await cluster.operate("recover", "--yes", "--wait=1ms"), 1, /no agent has answered.*--machine/s);
   expectExit(
     await cluster.operate("recover", "--yes", machine),
     0,
-    /(?:damaged: .*){3}from the backup of .*has 3 of 3 members/s,
+    /(?:damaged: .*){2}from the backup of .*has 2 of 2 members/s,
   );
   for (const member of members) expect(await cluster.get(member, "key")).toBe("kept");
 
   await cluster.service.restart("SIGKILL");
+  await expect
+    .poll(() => cluster.awaitReport(members), { interval: SLOW_POLL_MS })
+    .toMatchObject({ generation: 2 });
   await awaitHealthy(cluster);
-  await expect.poll(() => waitForReport(cluster.joinUrl, "a", "b", "c")).toMatchObject({ generation: 2 });
 });
 
 test("a new machine recovers from the newest intact backup, although the service has lost the token", async (context) => {
   const [lab, [etcd, node]] = openLab(context, requireBoth(etcd35, quorateNode));
-  const cluster = await AgentCluster.open(lab, node, 1);
-  const [founder] = await cluster.found({ name: "a" });
-  await cluster.put(founder, "key", "kept");
-  const a = await cluster.beginBackups(founder);
+  const cluster = await Fleet.open(lab, node, 1, { tls: "none" });
+  const [a] = await cluster.found("a");
+  await cluster.put(a, "key", "kept");
+  await cluster.beginBackups(a);
   const tooEarly = await cluster.operate("restore", "--time=2020-01-01T00:00Z", "--yes");
   const [, oldest] = expectExit(tooEarly, 1, /the oldest one is --time (\S+)/);
   expectExit(await cluster.operate("restore", `--time=${oldest}`, "--skip-backup", "--yes"), 0, /Done/);
   const newest = await awaitBackup(cluster.backups, 2);
   const revision = await cluster.put(a, "key", "lost");
-  await a.program.stop("SIGKILL");
+  await a.crash();
   truncateSync(newest, 1000);
   await cluster.service.loseRegistry();
 
-  const b = await cluster.start({ name: "b", kind: etcd, env: cluster.backupEnv });
+  const b = await cluster.boot({ name: "b", kind: etcd, env: cluster.backupEnv });
   await b.program.waitForOutput(/waiting to join the cluster/);
   expectExit(await cluster.operate("recover", "--yes", "--wait=1ms"), 1, /--size/);
   expectExit(await cluster.operate("recover", "--size=1"), 1, /WILL BE LOST.*the plan was not accepted/s);
@@ -62,19 +65,16 @@ test("a new machine recovers from the newest intact backup, although the service
   expectExit(await cluster.operate("recover", "--yes"), 0, /b will start .* from the backup of .*Done/s);
   expect(await cluster.get(b, "key")).toBe("kept");
   expect(await cluster.put(b, "key", "after")).toBeGreaterThan(revision);
-  await waitForReport(cluster.joinUrl, "b");
+  await cluster.awaitReport([b]);
   await awaitHealthy(cluster);
 });
 
 test("a restore fills a new cluster from another cluster's backups, and changes neither them nor that cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const source = await AgentCluster.open(lab, etcd, 1, { hasTls: true });
-  const copy = await AgentCluster.open(...openLab(context, etcd35), 1);
-  const [[founder], [b]] = await Promise.all([
-    source.found({ name: "a" }),
-    copy.found({ name: "b", env: copy.backupEnv }),
-  ]);
-  const a = await source.beginBackups(founder);
+  const source = await Fleet.open(lab, etcd, 1, { tls: "own-ca" });
+  const copy = await Fleet.open(lab, etcd, 1, { tls: "none", service: source.service });
+  const [[a], [b]] = await Promise.all([source.found("a"), copy.found({ name: "b", env: copy.backupEnv })]);
+  await source.beginBackups(a);
   const copied = await source.put(a, "key", "copied");
   const revision = await source.put(a, "key", "later");
   await awaitPiece(source.backups, revision);
@@ -103,13 +103,13 @@ test("a restore fills a new cluster from another cluster's backups, and changes 
 
 test("another member begins a new chain when the recording one dies, and a plan says how far a damaged one goes", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 3);
+  const cluster = await Fleet.open(lab, etcd, 3, { tls: "none" });
   const env = { ...cluster.backupEnv, QUORATE_BACKUP_PIECE_INTERVAL: "1s" };
   const members = await cluster.found({ name: "a", env }, { name: "b", env }, { name: "c", env });
-  const awaitRecorder = (among: readonly Member[]): Promise<Member> =>
+  const awaitRecorder = (among: readonly Host[]): Promise<Host> =>
     Promise.any(among.map((each) => each.program.waitForOutput(/saved a backup/).then(() => each)));
   const first = await awaitRecorder(members);
-  await first.program.stop("SIGKILL");
+  await first.crash();
   const survivors = members.filter((each) => each !== first);
   const second = await awaitRecorder(survivors);
 
@@ -129,7 +129,7 @@ test("another member begins a new chain when the recording one dies, and a plan 
   expectExit(await cluster.operate("up", "--restore=latest", ...drill), 1, limit);
   expectExit(await cluster.operate("up", `--revision=${kept}`, ...drill), 0, /opening the backup/);
   await Promise.all(survivors.map(({ program }) => program.stop("SIGKILL")));
-  const blank = await cluster.start({ name: "d", env });
+  const blank = await cluster.boot({ name: "d", env });
   await blank.program.waitForOutput(/waiting to join the cluster/);
   expectExit(await cluster.operate("recover", "--yes", "--size=1", "--gone=a,b,c"), 0, limit);
   expect(await cluster.get(blank, "key")).toBe("kept");

@@ -9,17 +9,10 @@ import { foundCluster } from "#etcd/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { Random } from "#test/sim/random.ts";
-import {
-  type EtcdBinaries,
-  etcd34,
-  etcd35,
-  etcd36,
-  etcd37,
-  QUORATE,
-  quorateNode,
-} from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { etcdctl, type Member, READY, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { SEED } from "#test/support/seed.ts";
@@ -177,13 +170,7 @@ async function restore(
   return restored;
 }
 
-test.for([
-  ["etcd 3.4", etcd34],
-  ["etcd 3.5", etcd35],
-  ["etcd 3.6", etcd36],
-  ["etcd 3.7", etcd37],
-  ["a node", quorateNode],
-] as const)(
+test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4", "etcd 3.6", "quorate node"))(
   "a restore of %s has the keys and leases of the revision that it names",
   async ([name, found], context) => {
     const [lab, etcd] = openLab(context, found);

@@ -1,29 +1,23 @@
 /**
- * A member that does not respond may still be alive. These members keep serving although the operator, or the token,
- * says that they are gone.
+ * A member that does not respond may still be alive. These members keep serving although the operator says
+ * that they are gone.
  */
 import { expect, test } from "vitest";
-import { createTokenService } from "#client/http/token-service.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
-import { must } from "#lib/assert.ts";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitFindings, awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { waitForReport, writeStandIn } from "#test/e2e/agent/under-join.ts";
-import { etcd35, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
-import { PATIENT, READY } from "#test/support/lab/etcd.ts";
+import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import { PATIENT } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
+import { awaitFindings, awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
+import { writeStandIn } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS } from "#test/support/lab/machine.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
 
 test("recover stops while a majority runs without its agents, even if the operator declares it gone", async (context) => {
   const [lab, [[etcd, setpriv]]] = openLab(
     context,
     requireBoth(requireBoth(etcd35, findProgram("setpriv")), fleetsNeed),
   );
-  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
+  const fleet = await Fleet.open(lab, etcd, 3, { tls: "none", hasNamespaces: true });
   // These members outlive their agents, as on a system without setpriv, and do not die of writing to the agent's pipe.
   const kind = writeStandIn(
     lab,
@@ -31,8 +25,8 @@ test("recover stops while a majority runs without its agents, even if the operat
     "etcd",
     `exec ${setpriv} --pdeathsig clear ${etcd.etcd} "$@" 2> /dev/null`,
   );
-  const alone = await fleet.boot(etcd, "5m");
-  const orphans = [await fleet.boot(kind, "5m"), await fleet.boot(kind, "5m")];
+  const alone = await fleet.boot();
+  const orphans = [await fleet.boot({ kind }), await fleet.boot({ kind })];
   for (const host of orphans) context.onTestFinished(() => host.crash());
   await fleet.settle([alone, ...orphans]);
   const { clusterId, machines } = await awaitHealthy(fleet);
@@ -54,14 +48,14 @@ test("recover stops while a majority runs without its agents, even if the operat
 
   await alone.acceptAll();
   for (const host of orphans) host.start();
-  expect(await awaitHealthy(fleet)).toMatchObject({ clusterId });
   await fleet.settle([alone, ...orphans]);
+  expect(await awaitHealthy(fleet)).toMatchObject({ clusterId });
 });
 
 test("a majority that was wrongly declared gone is fenced when it returns, and --from brings back its writes", async (context) => {
   const [lab, [etcd]] = openLab(context, requireBoth(etcd35, fleetsNeed));
-  const fleet = await Fleet.open(lab, { etcdctl: etcd.etcdctl, hasTls: false });
-  const hosts = await fleet.found(etcd);
+  const fleet = await Fleet.open(lab, etcd, 3, { tls: "none", hasNamespaces: true });
+  const hosts = await fleet.found("infra1", "infra2", "infra3");
   const [alone, ...majority] = hosts;
   const [majorityHost] = majority;
   await Promise.all([
@@ -78,16 +72,16 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
     0,
     /WILL BE LOST.*Missing: infra2 and infra3/s,
   );
-  await fleet.etcdctl([alone], "put", "side", "minority");
+  await fleet.etcdctl(alone, "put", "side", "minority");
   await lab.ok(
     etcd.etcdctl,
-    [`--endpoints=${fleet.getUrl(majorityHost)}`, ...PATIENT[3], "put", "side", "majority"],
+    [`--endpoints=${majorityHost.clientUrl}`, ...PATIENT[3], "put", "side", "majority"],
     { place: majorityHost },
   );
 
   await Promise.all(hosts.map((host) => host.acceptAll()));
   const readSides = (): Promise<string[]> =>
-    Promise.all(hosts.map((host) => fleet.etcdctl([host], "get", "side", "--print-value-only")));
+    Promise.all(hosts.map((host) => fleet.etcdctl(host, "get", "side", "--print-value-only")));
   await fleet.settle(hosts);
   expect(await readSides()).toEqual(["minority", "minority", "minority"]);
   await majorityHost.program.waitForOutput(/has writes that the recovered cluster lacks.*aside-/);
@@ -109,56 +103,4 @@ test("a majority that was wrongly declared gone is fenced when it returns, and -
   );
   await awaitHealthy(fleet);
   expect(await readSides()).toEqual(["majority", "majority", "majority"]);
-});
-
-test("a forged report that replaces the cluster neither stops a member nor holds back its restart", async (context) => {
-  const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await AgentCluster.open(lab, etcd, 2, { hasTls: true });
-  const env = { QUORATE_REJOIN: "true" };
-  const [a, b] = await cluster.found({ name: "a", env }, { name: "b", env });
-  await cluster.put(a, "key", "kept");
-  const [pid] = a.program.children;
-  const real = await waitForReport(cluster.joinUrl, "a", "b");
-
-  const { url, key } = readJoinUrl(cluster.joinUrl);
-  const token = new SignedToken(
-    createTokenService(url, NO_TLS),
-    must(key, () => "the token is signed"),
-  );
-  const members = [
-    {
-      id: "bad",
-      name: "forger",
-      peerUrls: ["https://127.0.0.1:1"],
-      clientUrls: ["https://127.0.0.1:2"],
-      isLearner: false,
-    },
-  ];
-  await token.post({
-    ...real,
-    clusterId: "bad",
-    generation: 2,
-    replaces: [real.clusterId],
-    members,
-    health: undefined,
-  });
-  await b.program.stop("SIGKILL");
-  await (await cluster.start({ ...b, env })).program.waitForOutput(READY);
-  await eventually("both members have seen the report", async () => {
-    const { announcements = [] } = observe(await token.read());
-    return announcements.filter(({ kind }) => kind === "split").length === 2 || undefined;
-  });
-
-  expectExit(
-    await cluster.operate("recover", "--yes"),
-    0,
-    new RegExp(`Nothing to recover: .* ${real.clusterId}`),
-  );
-  expect(a.program.children).toContain(pid);
-  expect(await cluster.get(b, "key")).toBe("kept");
-  expectExit(await cluster.operate("status"), 1, /quorate adopt/);
-  await lab.ok(QUORATE, ["adopt", `--join-url=${cluster.joinUrl}`, `--endpoints=${a.clientUrl}`, "--yes"], {
-    env: cluster.credentials,
-  });
-  expect(await awaitHealthy(cluster)).toMatchObject({ clusterId: real.clusterId });
 });

@@ -1,12 +1,13 @@
-/** Tests the trials of a plan, on real disks and with real releases of etcd. */
+/** Tests the trials of a plan on real disks. */
 import { mkdirSync, readdirSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { AgentCluster } from "#test/e2e/agent/agent-cluster.ts";
-import { awaitBackup, toTimeFlag } from "#test/e2e/agent/await-backup.ts";
-import { awaitHealthy, expectExit } from "#test/e2e/agent/operator.ts";
-import { etcd34, etcd35, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd35, requireBoth } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { awaitBackup, toTimeFlag } from "#test/support/lab/fleet/await-backup.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import { awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { LoopDisk, loopDisks } from "#test/support/loop-disk.ts";
 import { openDisk, RUNNING, storeMember } from "#test/unit/agent/backup/jobs/stored-machine.ts";
@@ -16,15 +17,16 @@ const RESTORE = ["restore", "--time=latest", "--yes"] as const;
 test("a restore leaves a member running whose --wal-dir is a mount point, and works after its advice", async (context) => {
   const [lab, [etcd]] = openLab(context, requireBoth(etcd35, loopDisks));
   const { dir } = await LoopDisk.open(lab, "log", "600m");
-  const cluster = await AgentCluster.open(lab, etcd, 1);
+  const cluster = await Fleet.open(lab, etcd, 1, { tls: "none" });
   const inner = join(dir, "wal");
-  let [a] = await cluster.found({ name: "a", flags: [`--wal-dir=${inner}`] });
+  const [a] = await cluster.found({ name: "a", etcdFlags: [`--wal-dir=${inner}`] });
   await cluster.put(a, "key", "kept");
   const moveLog = async (from: string, to: string): Promise<void> => {
     await a.program.stop();
     for (const name of readdirSync(from).filter((each) => each.endsWith(".wal")))
       renameSync(join(from, name), join(to, name));
-    a = await cluster.start({ ...a, flags: [`--wal-dir=${to}`], env: cluster.backupEnv });
+    a.start({ etcdFlags: [`--wal-dir=${to}`], env: cluster.backupEnv });
+    await a.program.waitForOutput(READY);
     await awaitBackup(cluster.backups, 1);
     await awaitHealthy(cluster);
   };
@@ -67,24 +69,4 @@ test("trying the moves finds each mount and each folder that would make them fai
   // The data directory itself is a mount point, which is fine.
   disk.moveAside("a test");
   expect(statSync(join(loop.dir, "member"), { throwIfNoEntry: false })).toBeUndefined();
-});
-
-test("a restore in the middle of an upgrade keeps all three members", async (context) => {
-  const [lab, [older, newer]] = openLab(context, requireBoth(etcd34, etcd35));
-  const cluster = await AgentCluster.open(lab, older, 3);
-  const env = cluster.backupEnv;
-  const [a, b, c] = await cluster.found({ name: "a", env }, { name: "b", env }, { name: "c", env });
-  await awaitBackup(cluster.backups, 1);
-  await a.program.stop();
-  await cluster.start({ ...a, kind: newer, env });
-  await awaitHealthy(cluster);
-  const [, id = ""] = /^(\w+), started, a,/m.exec(await cluster.etcdctl(b, "member", "list")) ?? [];
-  await cluster.etcdctl(
-    { ...a, clientUrl: [a, b, c].map(({ clientUrl }) => clientUrl).join() },
-    "move-leader",
-    id,
-  );
-
-  expectExit(await cluster.operate(...RESTORE), 0, /[bc] will start a new cluster.*has 3 of 3 members/s);
-  expect((await awaitHealthy(cluster)).machines).toHaveLength(3);
 });

@@ -16,23 +16,21 @@ import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openDestination } from "#agent/backup/backup-store.ts";
 import { getPiecesFolder } from "#agent/backup/pieces/piece-format.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { waitForReport, withAgent } from "#test/e2e/agent/under-join.ts";
 import { etcd35, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
-import { etcdctl, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { Quorate } from "#test/support/lab/quorate.ts";
+import { selectRows } from "#test/support/lab/matrix.ts";
 import { checkDestination } from "#test/unit/agent/backup/destination-contract.ts";
 import { azurite, openLocalRemote, type Remote, rclone, startAzurite, startSftp } from "./rclone-remotes.ts";
 
-const KINDS = ["Azurite", "SFTP", "a local remote"] as const;
 const MIB = 1024 * 1024;
 const STORE_MODULE = join(import.meta.dirname, "../../../../src/agent/backup/backup-store.ts");
 
 /** Starts a server, and gives this process the variables for it. */
 async function openRemote(
   context: TestContext,
-  kind: (typeof KINDS)[number],
+  kind: "Azurite" | "SFTP" | "a local remote",
 ): Promise<Remote & { lab: Lab; program: string }> {
   const [lab, program] = openLab(context, rclone);
   let remote = openLocalRemote(lab, program);
@@ -58,24 +56,30 @@ function isRunning(pid: number): boolean {
   }
 }
 
-test.for(KINDS)("%s keeps small and large files as every destination must", async (kind, context) => {
-  const { location } = await openRemote(context, kind);
-  for (const bytes of [200_000, 17 * MIB]) await checkDestination(await openDestination(location), bytes);
-  expect(await listNames(location)).toEqual([]);
-});
+test.for(selectRows(["Azurite", "SFTP"], ["a local remote"]))(
+  "%s keeps small and large files as every destination must",
+  async (kind, context) => {
+    const { location } = await openRemote(context, kind);
+    for (const bytes of [200_000, 17 * MIB]) await checkDestination(await openDestination(location), bytes);
+    expect(await listNames(location)).toEqual([]);
+  },
+);
 
-test.for(KINDS)("%s shows no file if the writer is killed and rclone outlives it", async (kind, context) => {
-  const { lab, location, program } = await openRemote(context, kind);
-  // Without setpriv on the PATH, rclone survives, and takes the end of its input for the end of the file.
-  const PATH = join(lab.dir, "bin");
-  mkdirSync(PATH);
-  symlinkSync(program, join(PATH, "rclone"));
-  await killDuringUpload(lab, location, { PATH });
-  expect(await listNames(location)).toEqual([]);
-  expect(await lab.ok(program, ["lsf", location.replace("rclone:", "")])).toMatch(
-    /^cluster-a\.\w+\.partial$/,
-  );
-});
+test.for(selectRows(["SFTP"], ["Azurite", "a local remote"]))(
+  "%s shows no file if the writer is killed and rclone outlives it",
+  async (kind, context) => {
+    const { lab, location, program } = await openRemote(context, kind);
+    // Without setpriv on the PATH, rclone survives, and takes the end of its input for the end of the file.
+    const PATH = join(lab.dir, "bin");
+    mkdirSync(PATH);
+    symlinkSync(program, join(PATH, "rclone"));
+    await killDuringUpload(lab, location, { PATH });
+    expect(await listNames(location)).toEqual([]);
+    expect(await lab.ok(program, ["lsf", location.replace("rclone:", "")])).toMatch(
+      /^cluster-a\.\w+\.partial$/,
+    );
+  },
+);
 
 test("rclone ends with a killed writer, even if it hangs", async (context) => {
   const { lab, location } = await openRemote(context, "a local remote");
@@ -162,27 +166,27 @@ test("the registry's backup to a remote must be encrypted", async (context) => {
 test("a cluster backs up to Azurite, and is restored from there", async (context) => {
   const [etcd] = requireFound(context, requireBoth(etcd35, azurite));
   const { lab, location } = await openRemote(context, "Azurite");
-  const joinUrl = await (await Quorate.start(lab)).newSignedToken(1);
+  const cluster = await Fleet.open(lab, etcd, 1);
   const env = { QUORATE_BACKUP_TO: location, QUORATE_BACKUP_PIECE_INTERVAL: "1s", QUORATE_BACKUP_KEEP: "1" };
-  const member = await startMember(lab, withAgent(etcd, joinUrl), { name: "a", flags: [], env });
-  await waitUntilReady([member]);
-  await waitForReport(joinUrl, "a");
-  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [member.clientUrl], "3", ...args);
-  const quorate = (...args: string[]): Promise<string> => lab.ok(QUORATE, [...args, "--join-url", joinUrl]);
+  const [member] = await cluster.found({ name: "a", env });
 
   await member.program.waitForOutput(/saved a backup/);
-  for (const value of ["before", "after"]) await ctl("put", "key", value);
+  for (const value of ["before", "after"]) await cluster.put(member, "key", value);
   const from = `--backup-from=${location}`;
-  await expect.poll(() => quorate("backup", "list", from), { timeout: 60_000 }).toMatch(/ 1 +20\S+Z +3$/m);
-  expect(await quorate("up", "--revision=2", from, `--exec=${QUORATE} ctl get key`)).toContain("key\nbefore");
+  await expect
+    .poll(() => cluster.succeed("backup", "list", from), { timeout: 60_000, interval: SLOW_POLL_MS })
+    .toMatch(/ 1 +20\S+Z +3$/m);
+  expect(await cluster.succeed("up", "--revision=2", from, `--exec=${QUORATE} ctl get key`)).toContain(
+    "key\nbefore",
+  );
   const countPieces = async (): Promise<number> => {
-    const folder = getPiecesFolder(deriveBackupKeys(requireJoinUrl(joinUrl).key));
+    const folder = getPiecesFolder(deriveBackupKeys(requireJoinUrl(cluster.joinUrl).key));
     return (await listNames(location, folder)).length;
   };
   expect(await countPieces()).toBeGreaterThan(0);
-  await quorate("restore", "--revision=2", "--yes", from);
-  expect(await ctl("get", "key")).toBe("key\nbefore");
+  await cluster.succeed("restore", "--revision=2", "--yes", from);
+  expect(await cluster.get(member, "key")).toBe("before");
 
   // The old chain goes with its backup, once the new cluster has one of its own.
-  await expect.poll(countPieces, { timeout: 60_000 }).toBe(0);
+  await expect.poll(countPieces, { timeout: 60_000, interval: SLOW_POLL_MS }).toBe(0);
 });

@@ -6,7 +6,7 @@ import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { KV, newPutRequest } from "#wire/proto/gen/rpc.ts";
 
-const PAUSE_MS = 50;
+const PAUSE_MS = 200;
 const WRITE_TIMEOUT_MS = 2000;
 
 export class Application {

@@ -3,27 +3,23 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { toPageUrl } from "#client/signed/join-url.ts";
-import { DefaultCluster, SERVING } from "#test/e2e/agent/default-cluster.ts";
-import { waitForReport } from "#test/e2e/agent/under-join.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { runDoctor } from "./examine.ts";
 
 /** Runs doctor, but leaves out the two findings that measure the machine, which other tests keep busy. */
-async function diagnose(
-  lab: Lab,
-  { joinUrl }: DefaultCluster,
-  ...args: string[]
-): Promise<Record<string, string>> {
+async function diagnose(lab: Lab, { joinUrl }: Fleet, ...args: string[]): Promise<Record<string, string>> {
   const findings = Object.entries(await runDoctor(lab, args, { env: { QUORATE_JOIN_URL: joinUrl } }));
   return Object.fromEntries(
     findings.filter(([code]) => code !== "disk_slow" && code !== "election_timeout_short"),
   );
 }
 
-function readHealthyPage({ service, joinUrl }: DefaultCluster): Promise<string> {
+function readHealthyPage({ service, joinUrl }: Fleet): Promise<string> {
   return eventually("the page says that the cluster is healthy", async () => {
     const page = await service.curl("-H", "Accept: text/html", toPageUrl(joinUrl));
     return page.includes("The cluster is healthy") ? page : undefined;
@@ -32,11 +28,11 @@ function readHealthyPage({ service, joinUrl }: DefaultCluster): Promise<string> 
 
 test("doctor needs only the join URL, before the first start and with a running cluster", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await DefaultCluster.open(lab, etcd, 3);
+  const cluster = await Fleet.open(lab, etcd, 3);
   const blank = ["--", "quorate", "join", "--address=127.77.0.9", `--data-dir=${lab.dir}/blank`];
   expect(Object.keys(await diagnose(lab, cluster, ...blank))).toEqual(["token_incomplete"]);
 
-  const [a] = await cluster.found(["a", "b", "c"]);
+  const [a] = await cluster.found("a", "b", "c");
   expect(await readHealthyPage(cluster)).not.toMatch(/certificate until|alternative name|own settings/);
   expect(await diagnose(lab, cluster)).toEqual({});
   const running = ["--", "quorate", "join", `--address=${a.address}`, `--data-dir=${a.dataDir}`];
@@ -50,8 +46,8 @@ test("doctor needs only the join URL, before the first start and with a running 
 
 test("the page's command adds a member that rejects clients without a certificate", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await DefaultCluster.open(lab, etcd, 1);
-  const [a] = await cluster.found(["a"]);
+  const cluster = await Fleet.open(lab, etcd, 1);
+  const [a] = await cluster.found("a");
   const page = await readHealthyPage(cluster);
   expect(new Set(page.match(/_etcd-[\w-]+/g))).toEqual(new Set(["_etcd-server-ssl", "_etcd-client-ssl"]));
   await lab.ok(QUORATE, ["resize", "2", "--join-url", cluster.joinUrl]);
@@ -66,11 +62,11 @@ test("the page's command adds a member that rejects clients without a certificat
     ETCD_DATA_DIR: `${lab.dir}/b`,
   };
   const inClone = `cd "${dirname(dirname(QUORATE))}" && exec env ${command}`;
-  await lab.start("b", "sh", ["-c", inClone], { env }).waitForOutput(SERVING);
-  await waitForReport(cluster.joinUrl, "a", "b");
-  expect(await cluster.etcdctl({ ...a, clientUrl: `https://${address}:2379` }, "put", "k", "v")).toContain(
-    "OK",
-  );
+  await lab.start("b", "sh", ["-c", inClone], { env }).waitForOutput(READY);
+  await cluster.awaitReport([a, { name: "b" }]);
+  expect(
+    await cluster.etcdctl({ dataDir: a.dataDir, clientUrl: `https://${address}:2379` }, "put", "k", "v"),
+  ).toContain("OK");
   for (const scheme of ["http", "https"])
     for (const port of [2379, 2380])
       expect((await lab.run("curl", ["-fsk", `${scheme}://${address}:${port}/version`])).code).not.toBe(0);
@@ -87,7 +83,7 @@ test("doctor finds no fault when the service, the clients and the peers each hav
   };
   const [tls, clients, peers] = await Promise.all([issue("service"), issue("clients"), issue("peers")]);
   const service = await Quorate.start(lab, { tls });
-  const cluster = new DefaultCluster(lab, etcd, service, await service.newSignedToken(1));
+  const cluster = await Fleet.open(lab, etcd, 1, { service });
   const sides = Object.entries({ "--": clients, "--peer-": peers });
   const etcdFlags = sides.flatMap(([prefix, { ca, cert, key }]) => [
     `${prefix}trusted-ca-file=${ca}`,
@@ -96,9 +92,7 @@ test("doctor finds no fault when the service, the clients and the peers each hav
     `${prefix}client-cert-auth`,
   ]);
   const trust = `--discovery-cacert=${tls.ca}`;
-  await cluster
-    .start("a", { flags: [trust, `--address=${address}`], etcdFlags })
-    .program.waitForOutput(SERVING);
+  await cluster.found({ name: "a", flags: [trust, `--address=${address}`], etcdFlags });
   expect(await readHealthyPage(cluster)).toMatch(/peer ports use your own CA.*client ports use your own CA/);
 
   const flags = sides.flatMap(([prefix, { ca, cert, key }]) => [

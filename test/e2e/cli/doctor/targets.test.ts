@@ -2,8 +2,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { DefaultCluster, type DefaultMachine, toTlsFlags } from "#test/e2e/agent/default-cluster.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
+import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import { type Host, toTlsFlags } from "#test/support/lab/fleet/host.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -13,8 +14,8 @@ const UNIT = join(import.meta.dirname, "../../../../deploy/systemd/quorate-disco
 
 /** Returns doctor's report on a machine, without the findings that measure this computer's speed. */
 async function examineMachine(
-  cluster: DefaultCluster,
-  machine: DefaultMachine,
+  cluster: Fleet,
+  machine: Pick<Host, "name" | "address" | "dataDir">,
   ...flags: string[]
 ): Promise<string> {
   const own = [`--name=${machine.name}`, `--address=${machine.address}`, `--data-dir=${machine.dataDir}`];
@@ -32,8 +33,8 @@ async function examineMachine(
 
 test("doctor checks the cluster in ETCDCTL_ENDPOINTS, and a spare is no error", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await DefaultCluster.open(lab, etcd, 1);
-  const [a] = await cluster.found(["a"]);
+  const cluster = await Fleet.open(lab, etcd, 1);
+  const [a] = await cluster.found("a");
   const [, cacert = "", , cert = "", , key = ""] = toTlsFlags(a, "root");
   const env = {
     ETCDCTL_ENDPOINTS: `${a.address}:2379`,
@@ -49,7 +50,7 @@ test("doctor checks the cluster in ETCDCTL_ENDPOINTS, and a spare is no error", 
   );
 
   const wait = "--discovery-fallback=wait";
-  const spare = cluster.start("b", { flags: [wait] });
+  const spare = await cluster.boot({ name: "b", flags: [wait] });
   await spare.program.waitForOutput(/the cluster is full/);
   const report = await examineMachine(cluster, spare, wait);
   expect(report).toContain("join: the cluster is full, so b waits as a spare");
@@ -59,15 +60,15 @@ test("doctor checks the cluster in ETCDCTL_ENDPOINTS, and a spare is no error", 
     "so b runs as a proxy",
   );
   expect(await examineMachine(cluster, spare)).toMatch(/ERROR: .*the cluster is full/);
-  expect(await examineMachine(cluster, { ...spare, name: "a" }, wait)).toMatch(
-    /ERROR: .*this machine's name/,
-  );
+  expect(
+    await examineMachine(cluster, { name: "a", address: spare.address, dataDir: spare.dataDir }, wait),
+  ).toMatch(/ERROR: .*this machine's name/);
 });
 
 test("doctor says that a waiting founder runs and has no data", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
-  const cluster = await DefaultCluster.open(lab, etcd, 3);
-  const founder = cluster.start("a");
+  const cluster = await Fleet.open(lab, etcd, 3);
+  const founder = await cluster.boot("a");
   await founder.program.waitForOutput(/waiting/);
   // A node with the same port on another address must not be mistaken for the founder's member.
   const neighbour = founder.address.replace(/\d+$/, "200");

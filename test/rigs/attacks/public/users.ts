@@ -120,22 +120,16 @@ export class Users {
   }
 
   async #provision(): Promise<Host> {
-    const args = ({ name, dataDir, address }: Host): readonly string[] => [
-      "join",
-      `--join-url=${this.#joinUrl}`,
-      "--replace-after=1s",
-      "--",
-      this.#etcd.etcd,
-      `--name=${name}`,
-      `--data-dir=${dataDir}`,
-      ...STEADY,
-      ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=http://${address}:2379`),
-      ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=http://${address}:2380`),
-    ];
     // The founders keep the first three addresses, because two of them are never replaced.
     const count = ++this.#hostCount;
     const number = count <= 3 ? count : 4 + (count % NUMBERS);
-    const host = new Host(this.#lab, this.#hub, number, { args, env: {} }, `infra${count}`);
+    const host = new Host(this.#lab, this.#hub, `10.0.1.${number}`, {
+      name: `infra${count}`,
+      kind: this.#etcd,
+      scheme: "http",
+      flags: [`--join-url=${this.#joinUrl}`, "--replace-after=1s"],
+      etcdFlags: STEADY,
+    });
     await host.plugIn();
     return host;
   }

@@ -96,12 +96,12 @@ export class ScalingGroup {
 
   #runHook(host: Host, timeoutMs: number): Promise<Finished> {
     const args = ["leave", `--data-dir=${host.dataDir}`, `--timeout=${timeoutMs}ms`];
-    const env = { QUORATE_JOIN_URL: this.#fleet.url };
+    const env = { QUORATE_JOIN_URL: this.#fleet.joinUrl };
     return this.#lab.run(QUORATE, args, { place: host, env, patienceMs: timeoutMs + HEALING_MS });
   }
 
   async #launch({ kind, setup }: MachineImage): Promise<Host> {
-    const host = await this.#fleet.provision(kind, REPLACE_AFTER);
+    const host = await this.#fleet.provision({ kind, flags: [`--replace-after=${REPLACE_AFTER}`] });
     if (setup !== undefined) await host.configure(setup);
     this.#hosts.add(host);
     void this.#keepRunning(host);

@@ -5,11 +5,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { writeStandIn } from "#test/e2e/agent/under-join.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
+import { writeStandIn } from "#test/support/lab/fleet/under-join.ts";
 import { WriteRecorder } from "#test/support/lab/fleet/write-recorder.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { formatSeconds, pause } from "#test/support/lab/rig/time.ts";
@@ -70,11 +70,7 @@ export class UpkeepSoak {
   }
 
   static async open(lab: Lab, options: UpkeepOptions): Promise<UpkeepSoak> {
-    const fleet = await Fleet.open(lab, {
-      etcdctl: options.kind.etcdctl,
-      hasTls: "derived",
-      allowsJobs: true,
-    });
+    const fleet = await Fleet.open(lab, options.kind, 3, { hasNamespaces: true, allowsJobs: true });
     const bucket = await startFailingBucket(lab, options.weed, fleet.hub);
     fleet.image = {
       flags: [
@@ -83,7 +79,11 @@ export class UpkeepSoak {
         `--backup-interval=${BACKUP_INTERVAL_MS}ms`,
         "--backup-keep=last=12,hourly=24",
       ],
-      memberFlags: [`--quota-backend-bytes=${QUOTA_BYTES}`, "--auto-compaction-retention=1m"],
+      etcdFlags: [
+        "--snapshot-count=1000",
+        `--quota-backend-bytes=${QUOTA_BYTES}`,
+        "--auto-compaction-retention=1m",
+      ],
       env: bucket.env,
     };
     return new UpkeepSoak(lab, options, fleet, bucket);
@@ -202,9 +202,9 @@ export class UpkeepSoak {
     const { writes } = this.#recorder;
     const last = writes.reduce((highest, { revision }) => Math.max(highest, revision), 0);
     for (const host of this.#group.hosts)
-      checkContents(host.name, await this.#fleet.etcdctl([host], ...DUMP), writes, last);
+      checkContents(host.name, await this.#fleet.etcdctl(host, ...DUMP), writes, last);
     const check = async (): Promise<true> => {
-      const { code, output } = await this.#fleet.run("status", `--join-url=${this.#fleet.url}`);
+      const { code, output } = await this.#fleet.operate("status");
       if (code !== 0) throw new Error(output);
       return true;
     };
@@ -249,7 +249,7 @@ export class UpkeepSoak {
 
   /** Runs `quorate` on the operator's machine. */
   #runOutside(args: readonly string[]): Promise<string> {
-    const env = { ...PATIENT_VARIABLES, ...this.#bucket.env, QUORATE_JOIN_URL: this.#fleet.url };
+    const env = { ...PATIENT_VARIABLES, ...this.#bucket.env, QUORATE_JOIN_URL: this.#fleet.joinUrl };
     return this.#lab.ok(QUORATE, args, { place: this.#fleet.hub, env, patienceMs: HEALING_MS });
   }
 

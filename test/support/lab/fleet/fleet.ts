@@ -1,8 +1,8 @@
-/** A discovery service, one signed token, and the machines that boot with it. */
-import { readFileSync } from "node:fs";
+/** A discovery service, one join URL, the machines that run `quorate join` with it, and their operator. */
+import { randomInt } from "node:crypto";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { toMemberCommand } from "#test/e2e/agent/under-join.ts";
 import {
   type EtcdBinaries,
   type Found,
@@ -10,36 +10,43 @@ import {
   QUORATE,
   requireBoth,
 } from "#test/support/lab/binaries.ts";
-import { type Certificate, makeAuthority } from "#test/support/lab/certificates.ts";
-import { PATIENT } from "#test/support/lab/etcd.ts";
+import { PATIENT, PATIENT_VARIABLES, READY } from "#test/support/lab/etcd.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
-import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
+import { type Finished, HERE, type Lab, type Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, openHub, probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
+import type { Program } from "#test/support/lab/program.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
-import { Host, type Variables } from "./host.ts";
+import type { Report, SignedState } from "#wire/signed/messages.ts";
+import { awaitBackup } from "./await-backup.ts";
+import { addSettings, Host, type HostSettings, type Settings, toTlsFlags, type Variables } from "./host.ts";
+import { type OwnAuthority, openOwnAuthority } from "./own-authority.ts";
+import { hasVoters } from "./under-join.ts";
 
+/** What a fleet with `hasNamespaces` needs. */
 export const fleetsNeed: Found<unknown> = requireBoth(probeMachines(UNSHARE), findProgram("dig"));
 export const PASSWORD = "correct-horse";
-/** The certificate covers this many machines. */
+/** The operator's own certificates cover this many machines. */
 const SECURE_HOSTS_MAX = 20;
 const STEPS_SHOWN = 4;
-
-type Tls = Certificate & { readonly ca: string };
+const REPORT_POLL_MS = 800;
 
 export interface FleetOptions {
-  readonly etcdctl: string;
-  /** With "derived", the machines get neither URLs nor certificates, and so use quorate's defaults. */
-  readonly hasTls: boolean | "derived";
+  /** The default is "derived": the machines get neither URLs nor certificates, and so use quorate's defaults. */
+  readonly tls?: "derived" | "own-ca" | "none";
+  /** Whether the machines and the operator have root's password. A test calls `enableAuth` when it is ready for that. */
+  readonly hasPassword?: boolean;
+  /**
+   * Gives each machine a network namespace at 10.0.1.N, with the service as its name server. Otherwise the machines have
+   * loopback addresses, which need no privileges.
+   */
+  readonly hasNamespaces?: boolean;
   /** Whether some machine is always busy with a backup, so that `settle` must allow the agents' job processes. */
   readonly allowsJobs?: boolean;
-}
-
-interface ImageSettings {
-  /** The flags for `quorate join`. */
-  readonly flags: readonly string[];
-  readonly memberFlags?: readonly string[];
-  readonly env: Variables;
+  /** A service that already runs, for machines on loopback. */
+  readonly service?: Quorate;
+  /** A join URL of that service. */
+  readonly joinUrl?: string;
 }
 
 export interface ListedMember {
@@ -48,177 +55,250 @@ export interface ListedMember {
   readonly isLearner?: boolean;
 }
 
+export type ClientVariables = Record<`ETCDCTL_${"ENDPOINTS" | "CACERT" | "CERT" | "KEY"}`, string>;
+
+/** A new machine's name, or its settings. Without a name, machine N is infraN. */
+type NewHost = string | Partial<HostSettings>;
+type Endpoint = Pick<Host, "clientUrl" | "dataDir">;
+
 export class Fleet {
+  /** Where the service and the operator's commands run. */
   readonly hub: Place;
-  /** The join URL. */
-  readonly url: string;
+  readonly service: Quorate;
+  readonly joinUrl: string;
   readonly domain: string;
-  /** With derived TLS, these are an application's credentials. */
-  readonly tls: Tls | undefined;
-  /** etcdctl's variables. The operator has them, and so do all machines unless their TLS is derived. */
-  readonly credentials: Variables;
-  /** The commands of `type`, without the secret. */
+  readonly tls: NonNullable<FleetOptions["tls"]>;
+  /** An empty folder, and the variable with which a machine backs up to it. */
+  readonly backups: string;
+  readonly backupEnv: Variables;
+  /** etcdctl's variables, which the operator and all machines have. Derived TLS needs none. */
+  readonly credentials: Record<string, string> = {};
+  /** The operator's commands so far. */
   readonly typed: string[] = ["quorate new --signed"];
-  /** Further flags and variables for the machines that boot from now on. */
-  image: ImageSettings = { flags: [], env: {} };
+  /** Further settings for the machines that are created from now on. */
+  image: Settings = {};
   readonly #lab: Lab;
-  readonly #service: Quorate;
+  readonly #kind: EtcdBinaries;
   readonly #options: FleetOptions;
+  readonly #network: string;
+  #authorities: Record<"client" | "peer", OwnAuthority> | undefined;
   #hosts = 0;
 
   private constructor(
     lab: Lab,
-    hub: Place,
-    service: Quorate,
-    [url, domain]: readonly [string, string],
+    kind: EtcdBinaries,
     options: FleetOptions,
-    tls: Tls | undefined,
+    { hub, service, joinUrl, domain }: Pick<Fleet, "hub" | "service" | "joinUrl" | "domain">,
   ) {
     this.#lab = lab;
-    this.#service = service;
+    this.#kind = kind;
     this.#options = options;
+    this.#network = options.hasNamespaces ? "10.0.1" : `127.${randomInt(1, 255)}.${randomInt(256)}`;
     this.hub = hub;
-    this.url = url;
+    this.service = service;
+    this.joinUrl = joinUrl;
     this.domain = domain;
-    this.tls = tls;
-    const login =
-      tls !== undefined && this.isDerived
-        ? { ETCDCTL_CERT: tls.cert, ETCDCTL_KEY: tls.key }
-        : { ETCDCTL_USER: `root:${PASSWORD}` };
-    this.credentials = tls === undefined ? {} : { ETCDCTL_CACERT: tls.ca, ...login };
+    this.tls = options.tls ?? "derived";
+    this.backups = mkdtempSync(join(lab.dir, "backups-"));
+    this.backupEnv = { QUORATE_BACKUP_TO: this.backups };
+    if (options.hasPassword) this.credentials["ETCDCTL_USER"] = `root:${PASSWORD}`;
+    if (options.hasPassword && this.tls === "none") this.credentials["ETCDCTL_INSECURE_TRANSPORT"] = "true";
   }
 
-  static async open(lab: Lab, options: FleetOptions): Promise<Fleet> {
-    const hub = await openHub(lab);
-    const where = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
-    const service = await Quorate.start(lab, { ...where });
-    const url = await service.newSignedToken();
-    const domain = await service.fetchDomain(withoutSecret(url));
-    let tls: Tls | undefined;
-    if (options.hasTls === "derived") tls = await deriveCredentials(lab, hub, url);
-    else if (options.hasTls) tls = await issue(lab, domain);
-    return new Fleet(lab, hub, service, [url, domain], options, tls);
+  /** @param kind The members' program, unless a machine's settings name another. */
+  static async open(lab: Lab, kind: EtcdBinaries, size: number, options: FleetOptions = {}): Promise<Fleet> {
+    const hub = options.hasNamespaces ? await openHubInLab(lab) : HERE;
+    const inHub = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
+    const service = options.service ?? (await Quorate.start(lab, options.hasNamespaces ? inHub : {}));
+    const joinUrl = options.joinUrl ?? (await service.newSignedToken(size));
+    const domain = await service.fetchDomain(joinUrl);
+    const fleet = new Fleet(lab, kind, options, { hub, service, joinUrl, domain });
+    if (options.tls === "own-ca") await fleet.#openAuthorities();
+    return fleet;
   }
 
-  get isDerived(): boolean {
-    return this.#options.hasTls === "derived";
+  /** Creates a machine with a new address and an empty disk, and does not start it. */
+  provision(wanted: NewHost = {}): Promise<Host> {
+    const tlsFlags = Object.values(this.#authorities ?? {}).flatMap(({ etcdFlags }) => etcdFlags);
+    const explicit: Settings = {
+      scheme: this.tls === "none" ? "http" : "https",
+      etcdFlags: ["--bcrypt-cost=4", ...tlsFlags],
+    };
+    const common: HostSettings = {
+      name: `infra${this.#hosts + 1}`,
+      kind: this.#kind,
+      env: { QUORATE_JOIN_URL: this.joinUrl, ...this.credentials },
+      ...(this.tls !== "derived" && explicit),
+    };
+    const own: Partial<HostSettings> = typeof wanted === "string" ? { name: wanted } : wanted;
+    return this.#addHost(addSettings(addSettings(common, this.image), own));
   }
 
-  /** Creates a machine with a new name, a new address and an empty disk. */
-  async provision(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
-    const joining = [`--join-url=${this.url}`, `--replace-after=${replaceAfter}`, ...this.image.flags];
-    const command = ["join", ...joining, "--", ...toMemberCommand(kind)];
-    const args = (each: Host): readonly string[] => [...command, ...this.#buildFlags(each)];
-    const host = new Host(this.#lab, this.hub, ++this.#hosts, {
-      args,
-      env: { ...(!this.isDerived && this.credentials), ...this.image.env },
-    });
-    await host.plugIn();
-    return host;
-  }
-
-  async boot(kind: EtcdBinaries, replaceAfter: string): Promise<Host> {
-    const host = await this.provision(kind, replaceAfter);
+  async boot(wanted?: NewHost): Promise<Host> {
+    const host = await this.provision(wanted);
     host.start();
     return host;
   }
 
-  /** Boots three machines, and waits until they are a cluster. */
-  async found(kind: EtcdBinaries, replaceAfter = "5m"): Promise<[Host, Host, Host]> {
-    const boot = (): Promise<Host> => this.boot(kind, replaceAfter);
-    const hosts = await Promise.all([boot(), boot(), boot()]);
-    await this.settle(hosts);
-    return hosts;
+  /** Boots the founders, and waits until they serve and have reported. */
+  async found<const Founders extends readonly NewHost[]>(
+    ...founders: Founders
+  ): Promise<{ -readonly [At in keyof Founders]: Host }> {
+    const hosts = await Promise.all(founders.map((founder) => this.boot(founder)));
+    await Promise.all(hosts.map(({ program }) => program.waitForOutput(READY)));
+    await this.awaitReport(hosts);
+    return hosts as { -readonly [At in keyof Founders]: Host };
   }
 
-  awaitAnnouncements(hosts: readonly Host[]): Promise<void> {
-    return this.#service.awaitAnnouncements(
-      this.url,
-      hosts.map((host) => this.getUrl(host, 2380)),
-    );
+  /** Stops a machine, and boots its disk at another address. */
+  async move(host: Host): Promise<Host> {
+    await host.crash();
+    if (this.#options.hasNamespaces) await host.unplug();
+    const moved = await this.#addHost(host.settings);
+    moved.start();
+    return moved;
   }
 
-  readPage(): Promise<string> {
-    return this.#service.curl("-H", "Accept: text/html", withoutSecret(this.url));
+  /** Restarts a member with backups, so that the cluster's first backup has all the writes so far. */
+  async beginBackups(host: Host): Promise<void> {
+    await host.restart({ env: this.backupEnv });
+    await awaitBackup(this.backups, 1);
   }
 
-  move(host: Host): Promise<Host> {
-    return host.moveTo(++this.#hosts);
-  }
-
-  getUrl({ address }: Host, port = 2379): string {
-    return `${this.tls === undefined ? "http" : "https"}://${address}:${port}`;
-  }
-
-  getSrvName(service: "server" | "client"): string {
-    return `_etcd-${service}${this.tls === undefined ? "" : "-ssl"}._tcp.${this.domain}`;
+  /** Overwrites the members' certificates from the operator's CAs. With 0 days, they expire at once. */
+  async reissueCertificates(days: number): Promise<void> {
+    for (const { reissue } of Object.values(this.#authorities ?? {})) await reissue(days);
   }
 
   /**
-   * Runs etcdctl against these machines.
-   * @param hosts If empty, etcdctl finds the members in DNS.
+   * Runs `quorate` with the join URL, and with all the credentials that this cluster needs.
+   * @param command One or more words, such as "backup now".
    */
-  etcdctl(hosts: readonly Host[], ...args: readonly string[]): Promise<string> {
-    const endpoints =
-      hosts.length === 0
-        ? `--discovery-srv=${this.domain}`
-        : `--endpoints=${hosts.map((host) => this.getUrl(host)).join(",")}`;
+  operate(command: string, ...flags: readonly string[]): Promise<Finished> {
+    this.typed.push(["quorate", command, ...flags].join(" "));
+    return this.operateWith(this.operatorEnv, command, ...flags);
+  }
+
+  /** Runs `quorate` with only the join URL and these variables, which may replace it. */
+  operateWith(variables: Variables, command: string, ...flags: readonly string[]): Promise<Finished> {
+    const env = { QUORATE_JOIN_URL: this.joinUrl, ...variables };
+    return this.#lab.run(QUORATE, [...command.split(" "), ...flags], { place: this.hub, env });
+  }
+
+  /** Like `operate`, but the command must succeed. Returns its output. */
+  async succeed(command: string, ...flags: readonly string[]): Promise<string> {
+    const { code, output } = await this.operate(command, ...flags);
+    if (code !== 0) throw new Error(`quorate ${command} ${flags.join(" ")} ended with ${code}\n${output}`);
+    return output.trimEnd();
+  }
+
+  /** Like `operate`, but returns while the command runs. */
+  startCommand(...args: readonly string[]): Program {
+    return this.#lab.start(args.join(" "), QUORATE, args, { place: this.hub, env: this.operatorEnv });
+  }
+
+  get operatorEnv(): Variables {
+    const peer = this.#authorities?.peer.caller;
+    return {
+      QUORATE_JOIN_URL: this.joinUrl,
+      ...PATIENT_VARIABLES,
+      ...this.credentials,
+      ...(peer && { QUORATE_PEER_CACERT: peer.ca, QUORATE_PEER_CERT: peer.cert, QUORATE_PEER_KEY: peer.key }),
+    };
+  }
+
+  /** Runs `quorate credentials`, and returns the variables for an application. */
+  async issueCredentials(...flags: readonly string[]): Promise<ClientVariables> {
+    const { output } = await this.operateWith({}, "credentials --format=json --wait=1m", ...flags);
+    const json = /^\{.*^\}/ms.exec(output)?.[0];
+    if (json === undefined) throw new Error(`quorate credentials printed no variables\n${output}`);
+    return JSON.parse(json) as ClientVariables;
+  }
+
+  /**
+   * Runs etcdctl against these machines. With derived TLS, it uses the first one's certificate for root.
+   * @param at If empty, etcdctl finds the members in DNS.
+   */
+  etcdctl(at: Endpoint | readonly Endpoint[], ...args: readonly string[]): Promise<string> {
+    const hosts = [at].flat();
+    const [first] = hosts;
+    const urls = hosts.map(({ clientUrl }) => clientUrl).join();
+    const endpoints = first === undefined ? `--discovery-srv=${this.domain}` : `--endpoints=${urls}`;
+    const tls = first !== undefined && this.tls === "derived" ? toTlsFlags(first, "root") : [];
     const options = { place: this.hub, env: this.credentials };
-    return this.#lab.ok(this.#options.etcdctl, [endpoints, ...PATIENT[3], ...args], options);
+    return this.#lab.ok(this.#kind.etcdctl, [endpoints, ...tls, ...PATIENT[3], ...args], options);
+  }
+
+  async get(host: Host, key: string): Promise<string | undefined> {
+    return /^"Value" : "(.*)"$/m.exec(await this.etcdctl(host, "get", key, "-w", "fields"))?.[1];
+  }
+
+  /** Puts a key, and returns the revision of the write. */
+  async put(host: Host, ...args: readonly string[]): Promise<number> {
+    const fields = await this.etcdctl(host, "put", ...args, "-w", "fields");
+    return Number(/^"Revision" : (\d+)$/m.exec(fields)?.[1]);
+  }
+
+  async addRootUser(host: Host): Promise<void> {
+    const user = this.tls === "derived" ? "root --no-password" : `root:${PASSWORD}`;
+    for (const command of [`user add ${user}`, "role add root", "user grant-role root root"])
+      await this.etcdctl(host, ...command.split(" "));
   }
 
   async enableAuth(host: Host): Promise<void> {
-    for (const command of [`user add root:${PASSWORD}`, "user grant-role root root", "auth enable"])
-      await this.etcdctl([host], ...command.split(" "));
+    await this.addRootUser(host);
+    await this.etcdctl(host, "auth", "enable");
   }
 
-  /** Writes more entries than etcd keeps in its log (5,000), so that a new member needs a snapshot. */
+  /**
+   * Writes more entries than etcd keeps in its log (5,000), so that a new member needs a snapshot. The members must have
+   * `--snapshot-count=1000`.
+   */
   async overflowLog(host: Host): Promise<void> {
-    await this.#curl(`${this.getUrl(host)}/v3/kv/put?[1-6500]`, "--parallel", "--data", '{"key":"eA=="}');
-  }
-
-  /** Runs `quorate` on the operator's machine, which has no peer certificate. */
-  run(...args: readonly string[]): Promise<Finished> {
-    return this.#lab.run(QUORATE, args, { place: this.hub, env: this.credentials });
-  }
-
-  /** Runs a command that asks the agents, which takes a peer certificate if the members have their own CA. */
-  operate(command: string, ...flags: readonly string[]): Promise<Finished> {
-    const { tls } = this;
-    const files =
-      tls === undefined
-        ? []
-        : [`--peer-cacert=${tls.ca}`, `--peer-cert=${tls.cert}`, `--peer-key=${tls.key}`];
-    this.typed.push(["quorate", command, ...flags].join(" "));
-    return this.run(command, `--join-url=${this.url}`, ...files, ...flags);
-  }
-
-  /** Runs `quorate`, which must succeed, and notes the command. */
-  type(args: readonly string[]): Promise<string> {
-    this.typed.push(["quorate", ...args].join(" ").replace(this.url, () => "$JOIN_URL"));
-    return this.#lab.ok(QUORATE, args, { place: this.hub, env: this.credentials });
+    await this.#curl(host, "client", "/v3/kv/put?[1-6500]", "--parallel", "--data", '{"key":"eA=="}');
   }
 
   /** Returns one member's own member list, which needs neither a quorum nor a password. */
   async listMembers(host: Host): Promise<readonly ListedMember[]> {
-    const url = `${this.getUrl(host, 2380)}/members`;
-    if (!this.isDerived) return JSON.parse(await this.#curl(url)) as ListedMember[];
-    // The peer port takes only a machine's certificate, and only from that machine's address.
-    const ca = `${host.dataDir}/agent/tls/peer-ca.pem`;
-    const identity = `${host.dataDir}/agent/tls/peer.pem`;
-    const args = ["-fsS", "--http1.1", "--max-time", "20", "--cacert", ca, "--cert", identity, url];
-    return JSON.parse(await this.#lab.ok("curl", args, { place: host })) as ListedMember[];
+    return JSON.parse(await this.#curl(host, "peer", "/members")) as ListedMember[];
   }
 
   findLeader(hosts: readonly Host[]): Promise<Host> {
     return eventually("there is a leader", async () => {
       for (const host of hosts)
-        if (/^etcd_server_is_leader 1/m.test(await this.#curl(`${this.getUrl(host)}/metrics`))) return host;
+        if (/^etcd_server_is_leader 1/m.test(await this.#curl(host, "client", "/metrics"))) return host;
       return undefined;
     });
   }
 
-  /** Waits until exactly these machines are healthy voting members, with no stray process, and the token and DNS agree. */
+  readPage(): Promise<string> {
+    return this.service.curl("-H", "Accept: text/html", withoutSecret(this.joinUrl));
+  }
+
+  /** Waits until the token's report lists exactly these machines, started and voting. */
+  awaitReport(hosts: readonly Pick<Host, "name">[], joinUrl = this.joinUrl): Promise<Report> {
+    const names = hosts.map(({ name }) => name);
+    const read = async (): Promise<Report | undefined> => {
+      const state = JSON.parse(await this.service.curl(`${withoutSecret(joinUrl)}?signed`)) as SignedState;
+      const report = state.report && (JSON.parse(state.report.message) as Report);
+      return report && hasVoters(report, names) ? report : undefined;
+    };
+    return eventually(`the token lists ${names.join(", ")}`, read, REPORT_POLL_MS);
+  }
+
+  awaitAnnouncements(hosts: readonly Host[]): Promise<void> {
+    const peerUrls = hosts.map(({ peerUrl }) => peerUrl);
+    return this.service.awaitAnnouncements(this.joinUrl, peerUrls);
+  }
+
+  getSrvName(service: "server" | "client"): string {
+    return `_etcd-${service}${this.tls === "none" ? "" : "-ssl"}._tcp.${this.domain}`;
+  }
+
+  /**
+   * Waits until exactly these machines are healthy voting members, with no stray process, and the token and DNS agree.
+   * This needs `hasNamespaces`.
+   */
   async settle(hosts: readonly Host[]): Promise<void> {
     const names = hosts.map(({ name }) => name);
     const check = async (): Promise<true> => {
@@ -228,7 +308,7 @@ export class Fleet {
         );
         expectSame(`the members at ${host.name}`, listed, names);
       }
-      const { members } = await this.#service.status(withoutSecret(this.url));
+      const { members } = await this.service.status(this.joinUrl);
       expectSame(
         "the token's members",
         members.map(({ name }) => name),
@@ -266,59 +346,46 @@ export class Fleet {
     return dig(...(await dig("SRV", records)).flatMap((record) => record.split(" ").slice(3)));
   }
 
-  #curl(url: string, ...flags: readonly string[]): Promise<string> {
-    const { tls } = this;
-    const files = tls === undefined ? [] : ["--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
-    return this.#service.curl("--http1.1", "--max-time", "20", ...files, ...flags, url);
+  async #addHost(settings: HostSettings): Promise<Host> {
+    const hub = this.#options.hasNamespaces ? this.hub : undefined;
+    const host = new Host(this.#lab, hub, `${this.#network}.${++this.#hosts}`, settings);
+    if (hub !== undefined) await host.plugIn();
+    return host;
   }
 
-  #buildFlags(host: Host): readonly string[] {
-    const { tls } = this;
-    const common = [
-      `--name=${host.name}`,
-      `--data-dir=${host.dataDir}`,
-      "--snapshot-count=1000",
-      ...(this.image.memberFlags ?? []),
+  async #openAuthorities(): Promise<void> {
+    const names = [
+      `DNS:${this.domain}`,
+      `DNS:*.${this.domain}`,
+      `IP:${this.#options.hasNamespaces ? CLIENT_ADDRESS : "127.0.0.1"}`,
+      ...Array.from({ length: SECURE_HOSTS_MAX }, (_, at) => `IP:${this.#network}.${at + 1}`),
     ];
-    if (this.isDerived) return common;
-    return [
-      ...common,
-      ...["listen", "advertise"].map((verb) => `--${verb}-client-urls=${this.getUrl(host)}`),
-      ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${this.getUrl(host, 2380)}`),
-      "--bcrypt-cost=4",
-      ...(tls === undefined ? [] : buildTlsFlags(tls)),
-    ];
+    const client = await openOwnAuthority(this.#lab, "client", names);
+    this.#authorities = { client, peer: await openOwnAuthority(this.#lab, "peer", names) };
+    const { ca, cert, key } = client.caller;
+    Object.assign(this.credentials, { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key });
+  }
+
+  #curl(host: Host, side: "client" | "peer", path: string, ...flags: readonly string[]): Promise<string> {
+    const url = (side === "peer" ? host.peerUrl : host.clientUrl) + path;
+    const args = ["-sS", "--http1.1", "--noproxy", "*", "--max-time", "20", ...flags, url];
+    if (this.tls !== "derived") {
+      const own = this.#authorities?.[side].caller;
+      const files = own === undefined ? [] : ["--cacert", own.ca, "--cert", own.cert, "--key", own.key];
+      return this.#lab.ok("curl", [...files, ...args], { place: this.hub });
+    }
+    const folder = join(host.dataDir, "agent/tls");
+    const identity = side === "peer" ? "peer" : "root";
+    const files = ["--cacert", `${folder}/${side}-ca.pem`, "--cert", `${folder}/${identity}.pem`];
+    // The peer port takes a machine's certificate only from that machine's address.
+    return this.#lab.ok("curl", [...files, ...args], { place: this.#options.hasNamespaces ? host : HERE });
   }
 }
 
-function buildTlsFlags({ ca, cert, key }: Tls): readonly string[] {
-  const files = ["--", "--peer-"].flatMap((prefix) => [
-    `${prefix}cert-file=${cert}`,
-    `${prefix}key-file=${key}`,
-  ]);
-  return [...files, `--peer-trusted-ca-file=${ca}`, "--peer-client-cert-auth"];
-}
-
-async function deriveCredentials(lab: Lab, hub: Place, joinUrl: string): Promise<Tls> {
-  const dir = join(lab.dir, "application");
-  await lab.ok(QUORATE, ["credentials", `--join-url=${joinUrl}`, `--dir=${dir}`, "--wait=0s"], {
-    place: hub,
-  });
-  return { ca: join(dir, "ca.pem"), cert: join(dir, "cert.pem"), key: join(dir, "key.pem") };
-}
-
-async function issue(lab: Lab, domain: string): Promise<Tls> {
-  const { ca, ...authority } = await makeAuthority(lab);
-  const addresses = Array.from({ length: SECURE_HOSTS_MAX }, (_, at) => `IP:10.0.1.${at + 1}`);
-  return {
-    ca,
-    ...(await authority.issue("fleet", [
-      `DNS:${domain}`,
-      `DNS:*.${domain}`,
-      `IP:${CLIENT_ADDRESS}`,
-      ...addresses,
-    ])),
-  };
+/** Entering a mount namespace changes the working directory to the root, so this hub goes back to the lab's folder. */
+async function openHubInLab(lab: Lab): Promise<Place> {
+  const hub = await openHub(lab);
+  return { wrap: (command, args) => hub.wrap("env", ["-C", lab.dir, command, ...args]) };
 }
 
 function isJob(pid: number, name = ""): boolean {

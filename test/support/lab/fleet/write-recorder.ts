@@ -53,10 +53,11 @@ export class WriteRecorder {
 
   /** @param valueBytes If set, each write also overwrites one of a few keys with a value of this size. */
   async startWriting(pauseMs: number, valueBytes = 0): Promise<void> {
-    const { credentials, hub } = this.#fleet;
+    const { credentials, hub, tls } = this.#fleet;
+    const env = tls === "derived" ? await this.#fleet.issueCredentials("--dir=writer") : credentials;
     const program = join(import.meta.dirname, "writer-program.ts");
     const args = [program, this.#fleet.getSrvName("client"), String(pauseMs), String(valueBytes)];
-    this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env: credentials });
+    this.#writer = this.#lab.start("writer", process.execPath, args, { place: hub, env });
     await this.#writer.waitForOutput(/written/);
   }
 

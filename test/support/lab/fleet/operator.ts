@@ -1,6 +1,7 @@
 /** Assertions for the commands with which an operator queries the agents. */
 import { expect } from "vitest";
-import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import type { Finished } from "#test/support/lab/lab.ts";
 
 export interface Operator {
@@ -8,18 +9,11 @@ export interface Operator {
   operate(command: string, ...flags: readonly string[]): Promise<Finished>;
 }
 
-/** The fields of `quorate status --json` that the tests read. */
-export interface ClusterStatus {
-  readonly state: string;
-  readonly clusterId?: string;
-  readonly machines: readonly { readonly name: string; readonly role: string; readonly health: string }[];
-  readonly findings: readonly {
-    readonly code: string;
-    readonly severity: string;
-    readonly problem: string;
-    readonly advice: string;
-  }[];
-}
+/** The output of `quorate status --json`. */
+export type ClusterStatus = Omit<ClusterVerdict, "rows"> & { readonly machines: ClusterVerdict["rows"] };
+
+/** The pauses between two runs of `quorate status` grow by a second each, because a run costs about that much CPU time. */
+const STATUS_POLL_MS = 8000;
 
 const EXIT_CODES: Readonly<Record<string, number>> = {
   healthy: 0,
@@ -39,25 +33,38 @@ export function expectExit({ code, output }: Finished, expected: number, pattern
   return pattern.exec(output) ?? [];
 }
 
-/** Waits until `quorate status` has findings of all these kinds, or none if none are given, and checks its exit code. */
-export function awaitFindings(
+/**
+ * Runs `quorate status` until `check` no longer throws, and checks its exit code. If a log line or the token's report
+ * shows the same event, wait for that first, so that one run is enough.
+ */
+export function awaitStatus(
   operator: Operator,
-  codes: readonly string[],
+  check: (status: ClusterStatus) => void,
   ...flags: readonly string[]
 ): Promise<ClusterStatus> {
   const read = async (): Promise<ClusterStatus> => {
     const { code, output } = await operator.operate("status", "--json", ...flags);
     const status = JSON.parse(output) as ClusterStatus;
-    const found = status.findings
-      .map((finding) => finding.code)
-      .filter((each) => codes.includes(each) || !SETUP_WARNINGS.includes(each));
-    expect(found, `the status is ${output}`).toEqual(
-      codes.length === 0 ? [] : expect.arrayContaining([...codes]),
-    );
+    check(status);
     expect(code).toBe(EXIT_CODES[status.state]);
     return status;
   };
-  return eventually(`\`quorate status\` finds ${codes.join(", ") || "nothing"}`, read, SLOW_POLL_MS);
+  return eventually("`quorate status` shows what the test expects", read, STATUS_POLL_MS);
+}
+
+/** Waits until `quorate status` has findings of all these kinds, or none if none are given. */
+export function awaitFindings(
+  operator: Operator,
+  codes: readonly string[],
+  ...flags: readonly string[]
+): Promise<ClusterStatus> {
+  const check = ({ findings }: ClusterStatus): void => {
+    const found = findings
+      .map(({ code }) => code)
+      .filter((each) => codes.includes(each) || !SETUP_WARNINGS.includes(each));
+    expect(found).toEqual(codes.length === 0 ? [] : expect.arrayContaining([...codes]));
+  };
+  return awaitStatus(operator, check, ...flags);
 }
 
 export async function awaitHealthy(operator: Operator, ...flags: readonly string[]): Promise<ClusterStatus> {

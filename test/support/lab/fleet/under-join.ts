@@ -50,7 +50,19 @@ export function waitForReport(joinUrl: string, ...names: string[]): Promise<Repo
   return eventually(`the token lists ${names.join(", ")}`, async () => {
     const state = observe(await (await fetch(`${toPageUrl(joinUrl)}?signed`)).json()) as SignedState;
     const report = state.report && read<"report">(state.report);
-    const listed = report?.members.map((it) => (it.isLearner || it.clientUrls.length === 0 ? "" : it.name));
-    return listed?.toSorted().join() === names.toSorted().join() ? report : undefined;
+    return report && hasVoters(report, names) ? report : undefined;
   });
+}
+
+/** Whether the report lists exactly these members, started and voting. */
+export function hasVoters({ members }: Report, names: readonly string[]): boolean {
+  const listed = members.map((it) => (it.isLearner || it.clientUrls.length === 0 ? "" : it.name));
+  return listed.toSorted().join() === names.toSorted().join();
+}
+
+/** Returns the join URL that a command has printed. */
+export function findJoinUrl(output: string): string {
+  const url = /^quorate\+http:\S+$/m.exec(output)?.[0];
+  if (url === undefined) throw new Error(`the command printed no join URL\n${output}`);
+  return url;
 }
