@@ -10,7 +10,6 @@ const HARMLESS: Row = {
   hadElection: false,
   hasEnded: false,
   peakBytes: 499e6,
-  tally: undefined,
   cpuShare: 0.5,
 };
 const GROSS = { attacked: { ...QUIET, worstMs: 2011 } };
