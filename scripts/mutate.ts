@@ -47,7 +47,7 @@ const MORE_TESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/discovery/service": [
     "test/unit/discovery/access/access.test.ts",
-    "test/unit/discovery/http/{idempotency,long-poll,pages,signed,status,token}.test.ts",
+    "test/unit/discovery/http/{idempotency,long-poll,signed,status,token}.test.ts",
   ],
   "src/wire/signed": ["test/unit/discovery/http/{cluster-health,signed}.test.ts"],
 };
