@@ -1,12 +1,14 @@
 import { writeFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { join } from "node:path";
-import { rootCertificates } from "node:tls";
+import { rootCertificates, TLSSocket } from "node:tls";
 import { expect, test } from "vitest";
 import {
   type ClusterAccess,
   openClusterAccess,
   readEtcdctlCredentials,
 } from "#agent/member/cluster-access.ts";
+import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -49,3 +51,26 @@ test("ETCDCTL_INSECURE_TRANSPORT allows a password over plain HTTP", () => {
 test("a user without a password is rejected, because a service cannot prompt", () => {
   expect(() => access({ ETCDCTL_USER: "root" })).toThrow("set ETCDCTL_PASSWORD");
 });
+
+test.skipIf(!HAS_OPENSSL)(
+  "the agent shows its peers --peer-client-cert-file, or else --peer-cert-file",
+  () => {
+    const { issue } = makeAuthority();
+    const server = issue("server");
+    const client = issue("client");
+    const readSubject = (...flags: string[]): string | undefined => {
+      const { peerTls } = access({ ETCDCTL_USER: "" }, HTTPS, ...flags);
+      const socket = new TLSSocket(new Socket(), peerTls.options());
+      const subject = socket.getX509Certificate()?.subject;
+      socket.destroy();
+      return subject;
+    };
+    const serverFlags = [`--peer-cert-file=${server.certFile}`, `--peer-key-file=${server.keyFile}`];
+    const clientFlags = [
+      `--peer-client-cert-file=${client.certFile}`,
+      `--peer-client-key-file=${client.keyFile}`,
+    ];
+    expect(readSubject(...serverFlags)).toBe("CN=server");
+    expect(readSubject(...serverFlags, ...clientFlags)).toBe("CN=client");
+  },
+);

@@ -87,6 +87,36 @@ test("token purge cleans up after the large networks that token networks shows, 
   );
 });
 
+test("token purge only selects the tokens that match all of its filters", async () => {
+  const adminKeyFile = join(createTemporaryFolder(), "key");
+  writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
+  const { app, discovery, clock } = await openHarness({ access: { adminKeyFile } });
+  const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
+  const service = await serveHttp((request, response) => void listener(request, response));
+  onTestFinished(service.close);
+  // One token for each combination, so that an ignored filter lets another token through.
+  for (const _age of ["6h", "4h", "2h"]) {
+    for (const from of ["192.0.2.1", "192.0.3.1", "198.51.100.1"])
+      for (const label of ["spam", "production"])
+        await discovery.create({ size: 1, label, caller: { from } });
+    clock.now += 2 * 3_600_000;
+  }
+  for (const from of ["192.0.2.1", "198.51.100.1"]) discovery.storage.countRejection(from, "rate-limit");
+
+  const filters = [
+    "--network=192.0.2.0/24,192.0.3.0/24",
+    "--min-rejections=1",
+    "--label=spam",
+    "--older-than=3h",
+    "--newer-than=5h",
+  ];
+  const access = ["--server", service.url, "--access-key-file", adminKeyFile];
+  expect(await quorate(["token", "purge", ...filters, ...access])).toMatchObject({
+    stderr: "",
+    stdout: expect.stringContaining("This would delete 1 token and"),
+  });
+});
+
 test("token set-member sends a key only to --server, and remove-member cannot delete the token", async () => {
   const { app } = await openHarness({ access: { requireOwnerKey: true }, getDomain: () => "d.test" });
   const listener = getRequestListener(app.fetch);

@@ -1,8 +1,10 @@
 /** A complete proxy: how it finds and remembers members, and how it stops. */
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { connect } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
@@ -221,7 +223,6 @@ test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2"
     "--listen-client-urls=https://127.0.0.1:0",
   ];
   const proxy = await start([member.url], [...flags, "--advertise-client-urls=https://127.0.0.1:1"]);
-  const { connect: connectTls } = await import("node:tls");
   const socket = connectTls({
     port: Number(new URL(proxy.clientUrls[0] ?? "").port),
     host: "127.0.0.1",
@@ -234,3 +235,21 @@ test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2"
   await new Promise((resolve) => socket.once("secureConnect", resolve));
   expect(socket.alpnProtocol).toBe("http/1.1");
 });
+
+test.skipIf(!HAS_OPENSSL)(
+  "the proxy only trusts a peer with --peer-trusted-ca-file or --peer-auto-tls",
+  async () => {
+    const { caFile, issue } = makeAuthority();
+    const { certFile, keyFile } = issue("peer");
+    const member = await openCluster();
+    const keyPair = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+    const peer = createTlsServer(keyPair, (socket) => member.server.emit("connection", socket));
+    await once(peer.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void peer.close());
+    const peerUrls = [`https://127.0.0.1:${(peer.address() as AddressInfo).port}`];
+
+    expect(await text(await start(peerUrls))).not.toBe("got");
+    expect(await text(await start(peerUrls, [`--peer-trusted-ca-file=${caFile}`]))).toBe("got");
+    expect(await text(await start(peerUrls, ["--peer-auto-tls"]))).toBe("got");
+  },
+);
