@@ -5,8 +5,8 @@ import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config
 import { TestReporter } from "./scripts/test-reporter.ts";
 import { TestSequencer } from "./scripts/test-sequencer.ts";
 
-/** These files take too long for `npm test`. */
-const SLOW = "test/{unit,sim}/**/*.slow.test.ts";
+/** These files take too long for `npm test`. Each gets its own process, in which `vi.mock` works. */
+const SLOW = "test/**/*.slow.test.ts";
 /** These files measure or change their whole process, or replace a module, so other files must not share the process. */
 const ISOLATED = "test/unit/**/*.isolated.test.ts";
 const CONVENTIONS = "test/unit/conventions/*.test.ts";
@@ -37,9 +37,6 @@ const STAGES = {
   // An installation, a package build or a browser would starve the clusters of the tests above, which use short timeouts.
   release: { sequence: { groupOrder: 3 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
 };
-
-/** Gives each file its own process, in which `vi.mock` works. */
-const OWN_PROCESS = { isolate: true, experimental: { viteModuleRunner: false } };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
 
@@ -83,9 +80,9 @@ export default defineConfig({
       // The examples run as in a user's project: with Vite's loader, which also compiles `await using` for Node 22.
       project("isolated", [ISOLATED, "examples/*.test.ts"], { ...programs, isolate: true, experimental: {} }),
       project("conventions", [CONVENTIONS], quick),
-      project("slow", [SLOW], { ...programs, ...OWN_PROCESS }),
+      project("slow", [SLOW], { ...programs, isolate: true, experimental: { viteModuleRunner: false } }),
       project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
-      project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, ...OWN_PROCESS }),
+      project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
       project("etcd-store", BOTH_STORES, { ...programs, globalSetup: "test/support/store-server.ts" }),
       project("release", ["test/release/**/*.test.ts"], release),
     ],

@@ -4,7 +4,8 @@
  */
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-const LONG = /(?:whole-life|first-seeds|mixed|differential|rolling|ctl\/ctl)\.test\.ts$/;
+const LONG =
+  /(?:whole-life|first-seeds|mixed|differential|rolling|ctl\/ctl|package|routine|guides\/pages)\.test\.ts$/;
 
 export class TestSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
