@@ -34,7 +34,7 @@ const STAGES = {
   quick: { sequence: { groupOrder: 1 }, maxWorkers: CORES + 1, testTimeout: 60_000 },
   // Members that miss their heartbeats hold elections that no test asked for, so these get one worker per core.
   programs: { sequence: { groupOrder: 2 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
-  // An installation, a package build or a browser would starve the clusters of the tests above, which use short timeouts.
+  // An installation, a package build or a browser could starve the clusters of the stage above, so these run last.
   release: { sequence: { groupOrder: 3 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
 };
 

@@ -23,7 +23,7 @@ import { addSettings, Host, type HostSettings, type Settings, toTlsFlags, type V
 import { type OwnAuthority, openOwnAuthority } from "./own-authority.ts";
 import { hasVoters } from "./under-join.ts";
 
-/** What a fleet with `hasNamespaces` needs. */
+/** The programs and privileges for a fleet with `hasNamespaces`. */
 export const fleetsNeed: Found<unknown> = requireBoth(probeMachines(UNSHARE), findProgram("dig"));
 export const PASSWORD = "correct-horse";
 /** The operator's own certificates cover this many machines. */
