@@ -56,7 +56,7 @@ export function leaveCluster(
   search: ClusterSearch,
   { force, ...member }: Omit<LeaveRequest, "readSize"> & { readonly force: boolean },
 ): Promise<readonly ReportedMember[] | undefined> {
-  const readSize = force ? undefined : followSize(search, removal.cluster);
+  const readSize = force ? undefined : followSize(search, removal);
   return removeMembers(removal, (departure) => departure.leave({ ...member, readSize }));
 }
 
@@ -293,19 +293,22 @@ export class LeaderCluster implements ShrinkingCluster {
  * Returns a function that gives the cluster's last known size. It refreshes the size in the background, so that a slow
  * service does not delay later steps.
  */
-function followSize(search: ClusterSearch, first: Removal["cluster"]): () => Promise<number | undefined> {
+function followSize(
+  search: ClusterSearch,
+  { cluster: first, clock }: Removal,
+): () => Promise<number | undefined> {
   const { agents, signal } = search;
   let size = confirmSize(agents.network, first, signal);
-  let readAtMs = performance.now();
+  let readAtMs = clock.now();
   const refresh = async (): Promise<void> => {
-    readAtMs = performance.now();
+    readAtMs = clock.now();
     const found = await locateCluster(search).catch(() => undefined);
     const confirmed =
       found?.clusterId === first.clusterId ? await confirmSize(agents.network, found, signal) : undefined;
     if (confirmed !== undefined) size = Promise.resolve(confirmed);
   };
   return () => {
-    if (performance.now() - readAtMs >= SIZE_VALID_MS) void refresh();
+    if (clock.now() - readAtMs >= SIZE_VALID_MS) void refresh();
     return size;
   };
 }
