@@ -26,6 +26,7 @@ test("--public sets the ports, names and limits of a public service", () => {
     dnsZones: [`d.${HOST}`],
     allowCustomTokens: false,
     maxSize: 9,
+    permanentTokensMax: 50,
     tokenTtlMs: 86_400_000,
     reportTtlMs: 30 * 86_400_000,
     rateLimit: 2,

@@ -1,0 +1,56 @@
+/** Starts the whole service from its flags, in the test's own process. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import { DiscoveryClient } from "#client/discovery-client.ts";
+import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { startSession } from "#discovery/http/console/sign-in.ts";
+import type { ConsoleOptions } from "#discovery/http/context.ts";
+import { startServing } from "#discovery/server.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { serveV3 } from "#test/unit/node/api/v3/support/serve.ts";
+
+const ADMIN_KEY = "admin-secret-0123456789";
+
+export function writeSecretFile(content: string): string {
+  const file = join(createTemporaryFolder(), "secret");
+  writeFileSync(file, `${content}\n`, { mode: 0o600 });
+  return file;
+}
+
+/** The service has free ports and an admin key named `ops`, and stops when the test ends. */
+export async function startService(flags: readonly string[] = [], consoleOptions: ConsoleOptions = {}) {
+  const keyFile = writeSecretFile(`ops ${ADMIN_KEY}`);
+  const options = readServeOptions(flags, {
+    QUORATE_LISTEN_HTTP: "http://127.0.0.1:0",
+    QUORATE_LISTEN_DNS: "127.0.0.1:0",
+    QUORATE_DATA_DIR: createTemporaryFolder(),
+    QUORATE_ADMIN_KEY: keyFile,
+  }) as ServeOptions;
+  const service = await startServing(options, silentLogger, consoleOptions);
+  onTestFinished(() => service.close());
+  const [url = ""] = service.httpAddresses;
+  return {
+    url,
+    urls: service.httpAddresses,
+    dns: { host: "127.0.0.1", port: Number(service.dnsAddresses[0]?.split(":")[1]) },
+    data: options.data,
+    admin: new DiscoveryClient(url, { key: ADMIN_KEY }),
+    adminFlags: [`--server=${url}`, `--access-key-file=${keyFile}`],
+  };
+}
+
+/** Returns the console's overview, as an admin sees it. */
+export async function readConsole(url: string): Promise<string> {
+  const [cookie = ""] = (await startSession(url, "ops", ADMIN_KEY)).split(";");
+  return (await fetch(`${url}/admin`, { headers: { cookie } })).text();
+}
+
+/** Serves etcd's API from memory until the test ends. */
+export async function startStore() {
+  const store = await serveV3();
+  onTestFinished(() => store.close());
+  const url = `http://${store.address}`;
+  return { url, api: store.api, flags: ["--store=etcd", `--store-endpoints=${url}`] };
+}
