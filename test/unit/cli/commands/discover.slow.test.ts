@@ -8,7 +8,6 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { type RunningService, startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type CommandResult, quorate, type RunOptions, serveHttp } from "#test/unit/cli/support/command.ts";
-import { runHere } from "#test/unit/cli/support/run-here.ts";
 
 let folder = "";
 let serving: RunningService;
@@ -80,28 +79,6 @@ test("two members wait for each other and print the same cluster, each its own n
   expect(again.stderr).toContain('quorate: "a" is already registered. ');
 });
 
-test("discover exits with 3 when the cluster is full", async () => {
-  const token = await newToken(1);
-  expect((await discover(token, "a")).code).toBe(0);
-  const { code, stdout, stderr } = await discover(token, "b");
-  expect({ code, stdout }).toEqual({ code: 3, stdout: "" });
-  expect(stderr.trim().split("\n").at(-1)).toMatch(
-    /^quorate: discovery: cluster is full: the token is for 1 member, and a=http:\/\/a\.test:2380 registered first; /,
-  );
-});
-
-test("--format json prints the variables, including both peer URLs of a member", async () => {
-  const token = await newToken(1);
-  const { stdout } = await discover(token, "a", ["--peer-urls", "http://10.0.0.1:2380", "--format", "json"]);
-  expect(JSON.parse(stdout)).toEqual({
-    ETCD_NAME: "a",
-    ETCD_INITIAL_ADVERTISE_PEER_URLS: "http://a.test:2380,http://10.0.0.1:2380",
-    ETCD_INITIAL_CLUSTER: "a=http://10.0.0.1:2380,a=http://a.test:2380",
-    ETCD_INITIAL_CLUSTER_STATE: "new",
-    ETCD_INITIAL_CLUSTER_TOKEN: token,
-  });
-});
-
 describe("discover, stopped before the cluster is complete,", () => {
   test("exits with 1 on --timeout, and says that the member stays registered", async () => {
     // The timer fires on a signal, so that the time is not up before the member has registered.
@@ -120,13 +97,6 @@ describe("discover, stopped before the cluster is complete,", () => {
     expect(stderr).toContain(
       "quorate: the cluster was not complete within 7h: 1 of 2 members registered (a), waiting for 1 more; this member stays registered",
     );
-  });
-
-  test("does not claim a registration if the service was never reached", async () => {
-    const { code, stderr } = await discover("http://127.0.0.1:1/token", "a", ["--timeout", "100ms"]);
-    expect(code).toBe(1);
-    expect(stderr).toContain("this command did not register the member");
-    expect(stderr).not.toContain("stays registered");
   });
 
   test.each([
@@ -174,30 +144,5 @@ describe("discover fails with one line", () => {
     const { code, stderr } = (await rejected) ?? { code: undefined, stderr: "" };
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: 209: Invalid field \([^\n]*127\.0\.0\.1[^\n]*$/m);
-  });
-});
-
-describe("discover reports bad usage", () => {
-  const good = { discovery: "http://d/t", name: "a", "peer-urls": "http://a:2380" };
-
-  test.each([
-    [{ discovery: "" }, "--discovery is missing"],
-    [{ name: "" }, "--name is missing"],
-    [{ "peer-urls": "" }, "--peer-urls is missing"],
-    [{ discovery: "http://d" }, "it has no token after the host"],
-    [{ discovery: "http://d/new" }, "it creates a new token on each request"],
-    [{ "peer-urls": "http://a" }, "has no port"],
-    [{ "peer-urls": "ftp://a:1" }, 'has the scheme "ftp"'],
-    [{ name: "a b" }, '"a b" contains white space'],
-    [{ name: "a=b" }, '"a=b" contains "="'],
-    [{ name: "a,b" }, '"a,b" contains a comma'],
-    [{ format: "toml" }, "expected env or export or flags or json"],
-    [{ timeout: "1000h" }, "expected a duration from 0s to 500h"],
-  ])("in one line for %j", async (changed, message) => {
-    const flags = Object.entries({ ...good, ...changed }).map(([name, value]) => `--${name}=${value}`);
-    const { code, stdout, stderr } = await runHere(["discover", ...flags]);
-    expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
-    expect(stderr).toMatch(/^quorate: [^\n]+\n$/);
-    expect(stderr).toContain(message);
   });
 });

@@ -1,10 +1,12 @@
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { getFreePort } from "#test/support/ports.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { type CommandResult, quorate, serveHttp } from "#test/unit/cli/support/command.ts";
+import { type CommandResult, serveHttp } from "#test/unit/cli/support/command.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
+import { startService } from "#test/unit/discovery/support/start-service.ts";
 
 const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcdef";
 
@@ -15,7 +17,7 @@ const URL_GIVEN = "https://discovery.example.com/0123456789abcdef0123456789abcde
 async function runAgainst(
   answer: (request: IncomingMessage, response: ServerResponse) => void,
   ...args: readonly string[]
-): Promise<CommandResult & { readonly asked: readonly string[] }> {
+): Promise<Omit<CommandResult, "signal"> & { readonly asked: readonly string[] }> {
   const asked: string[] = [];
   const { url, close } = await serveHttp((request, response) => {
     // Like discovery.etcd.io, this service has no DNS.
@@ -26,7 +28,7 @@ async function runAgainst(
     }
   });
   try {
-    return { ...(await quorate(["new", "--server", url, ...args])), asked };
+    return { ...(await runHere(["new", "--server", url, ...args])), asked };
   } finally {
     close();
   }
@@ -44,12 +46,38 @@ test("quorate new sends its flags as query parameters", async () => {
     "--size=5",
     "--domain=example.com",
     "--client-port=4001",
+    "--label=blue",
+    "--srv-name=main",
     "--member=infra0=http://10.0.1.10:2380",
     "--member=infra1=http://10.0.1.11:2380",
   );
   expect(asked).toEqual([
-    "POST /new?size=5&member=infra0%3Dhttp%3A%2F%2F10.0.1.10%3A2380&member=infra1%3Dhttp%3A%2F%2F10.0.1.11%3A2380&domain=example.com&client-port=4001",
+    "POST /new?size=5&member=infra0%3Dhttp%3A%2F%2F10.0.1.10%3A2380&member=infra1%3Dhttp%3A%2F%2F10.0.1.11%3A2380&label=blue&domain=example.com&client-port=4001&srv-name=main",
   ]);
+});
+
+test("without --size, quorate new counts its --member flags", async () => {
+  const members = ["--member=a=http://10.0.1.10:2380", "--member=b=http://10.0.1.11:2380"];
+  const { asked } = await runAgainst((_request, response) => response.end(URL_GIVEN), ...members);
+  expect(asked).toEqual([expect.stringContaining("?size=2&")]);
+});
+
+test("quorate new --signed signs its flags into the token's descriptor", async () => {
+  stopClock("Date");
+  const { admin, adminFlags } = await startService(["--dns-allow-domain=example.com"]);
+  const flags =
+    "--size=5 --founding-window=2h --label=blue --domain=a.example.com --client-port=4001 --srv-name=main";
+  const { stdout } = await runHere(["new", "--signed", ...flags.split(" "), ...adminFlags]);
+  const { url } = await admin.show(stdout.trim());
+  const { descriptor } = (await (await fetch(`${url}?signed`)).json()) as { descriptor: { message: string } };
+  expect(JSON.parse(descriptor.message)).toMatchObject({
+    size: 5,
+    foundUntil: Date.now() + 2 * 3_600_000,
+    label: "blue",
+    domain: "a.example.com",
+    clientPort: 4001,
+    srvName: "main",
+  });
 });
 
 test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS domain and its lifetime to standard error", async () => {
@@ -74,9 +102,9 @@ test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS
     asked.push(request.url ?? "");
     response.end(request.method === "GET" ? JSON.stringify(status) : URL_GIVEN);
   });
-  const outcome = await quorate(["new"], {
-    env: { QUORATE_SERVER: `${url}/discovery/`, QUORATE_SIZE: "7" },
-  });
+  vi.stubEnv("QUORATE_SERVER", `${url}/discovery/`);
+  vi.stubEnv("QUORATE_SIZE", "7");
+  const outcome = await runHere(["new"]);
   close();
   expect(outcome).toMatchObject({
     code: 0,
@@ -136,7 +164,7 @@ describe("quorate new fails with one line", () => {
 
   test("when the connection is refused", async () => {
     const url = `http://127.0.0.1:${await getFreePort()}`;
-    expect(await quorate(["new", "--server", url])).toMatchObject({
+    expect(await runHere(["new", "--server", url])).toMatchObject({
       code: 1,
       stdout: "",
       stderr: `quorate: cannot reach ${url}: connection refused; is the service running there?\n`,
@@ -150,7 +178,7 @@ describe("quorate new fails with one line", () => {
   });
 
   test("when the CA file cannot be read", async () => {
-    const { code, stderr } = await quorate(["new", "--discovery-cacert", "/no/such/ca.pem"]);
+    const { code, stderr } = await runHere(["new", "--discovery-cacert", "/no/such/ca.pem"]);
     expect(code).toBe(1);
     expect(stderr).toMatch(/^quorate: cannot read \/no\/such\/ca\.pem: ENOENT[^\n]*\n$/);
   });

@@ -1,0 +1,179 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { getRequestListener } from "@hono/node-server";
+import { expect, onTestFinished, test } from "vitest";
+import { formatTokenList } from "#cli/commands/token/text.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { serveHttp } from "#test/unit/cli/support/command.ts";
+import { runHere } from "#test/unit/cli/support/run-here.ts";
+import { openHarness } from "#test/unit/discovery/http/harness.ts";
+import { startService } from "#test/unit/discovery/support/start-service.ts";
+import type { TokenSummary } from "#wire/discovery/admin-api.ts";
+
+async function openService() {
+  const adminKeyFile = join(createTemporaryFolder(), "key");
+  writeFileSync(adminKeyFile, `ops ${"k".repeat(32)}`);
+  const harness = await openHarness({ access: { adminKeyFile }, allowedDomains: ["example.com"] });
+  const listener = getRequestListener(harness.app.fetch, { overrideGlobalObjects: false });
+  const service = await serveHttp((request, response) => void listener(request, response));
+  onTestFinished(service.close);
+  const runToken = (...args: string[]) =>
+    runHere(["token", ...args, "--server", service.url, "--access-key-file", adminKeyFile]);
+  return { ...harness, runToken };
+}
+
+const formatRowWithProblem = (problem: string): string => {
+  const token = {
+    hash: "0123456789ab",
+    state: "waiting",
+    size: 3,
+    registered: 1,
+    created_at: "1970-01-01",
+    problem,
+    advice: "give each member a unique --name",
+  };
+  return formatTokenList([token as TokenSummary], 0).split("\n")[1] ?? "";
+};
+
+test("the token list shows the cause of a rejection without its remedy, and cuts a long cause", () => {
+  const cause = 'rejected 10.0.1.11: the name "infra1" is taken by http://10.0.1.10:2380';
+  expect(formatRowWithProblem(cause).endsWith(cause)).toBe(true);
+  expect(formatRowWithProblem("x".repeat(1000))).toMatch(/ x{100}…$/);
+});
+
+test.for(["extend --by=1h", "delete", "show --json"])(
+  "token %s does not let the service control the terminal",
+  async (command) => {
+    const text = "\u001b[2J\u009b2J\u202e";
+    const details = {
+      hash: text,
+      token: text,
+      url: text,
+      label: text,
+      state: text,
+      summary: text,
+      created_at: text,
+      expires_at: text,
+      size: 1,
+      registered: 0,
+      missing: 1,
+      client_port: 2379,
+      permanent: false,
+      lifetime: "",
+      members: [],
+      waiting: [],
+      warnings: [],
+      refusals: [],
+    };
+    const service = await serveHttp((_request, response) => response.end(JSON.stringify(details)));
+    onTestFinished(service.close);
+    const folder = mkdtempSync(join(tmpdir(), "quorate-token-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    writeFileSync(join(folder, "key"), "k".repeat(32));
+    const flags = ["--server", service.url, "--access-key-file", join(folder, "key")];
+    const { stdout } = await runHere(["token", ...command.split(" "), "a", ...flags]);
+    expect(stdout).toContain(String.raw`\u001b[2J\u009b2J\u202e`);
+    expect(stdout.replaceAll("\n", "")).not.toMatch(/\p{C}/u);
+  },
+);
+
+test("token purge cleans up after the large networks that token networks shows, but only with --yes", async () => {
+  const { discovery, clock, runToken } = await openService();
+  const create = (from: string, size: number) => discovery.create({ size, caller: { from } });
+  await Promise.all([create("192.0.2.1", 1), create("198.51.100.1", 15), create("2001:db8::1", 15)]);
+  clock.now += 3_600_000;
+  const run = async (...args: string[]) => (await runToken(...args)).stdout;
+  expect(await run("purge", "--larger-than=10")).toContain("This would delete 2 tokens and 0 tombstones");
+  for (const from of ["192.0.2.1", "198.51.100.1", "198.51.100.2", "2001:db8::1", "2001:db8::2"])
+    discovery.storage.countRejection(from, "rate-limit");
+  expect(await run("purge", "--min-rejections=2", "--newer-than=2h", "--yes")).toContain(
+    "Deleted 2 tokens and 0 tombstones",
+  );
+  expect(await run("networks")).toMatch(
+    /^NETWORK.*\n192\.0\.2\.0\/24 .* 1\n(.* 0 B\S* +2\n){2}\n.* are free\n$/i,
+  );
+  expect((await run("networks", "--limit=1")).match(/\/(?:24|48)/g)).toHaveLength(1);
+});
+
+test("token purge only selects the tokens that match all of its filters", async () => {
+  const { discovery, clock, runToken } = await openService();
+  // One token for each combination, so that an ignored filter lets another token through.
+  for (const _age of ["6h", "4h", "2h"]) {
+    for (const from of ["192.0.2.1", "192.0.3.1", "198.51.100.1"])
+      for (const label of ["spam", "production"])
+        await discovery.create({ size: 1, label, caller: { from } });
+    clock.now += 2 * 3_600_000;
+  }
+  for (const from of ["192.0.2.1", "198.51.100.1"]) discovery.storage.countRejection(from, "rate-limit");
+
+  const filters = [
+    "--network=192.0.2.0/24,192.0.3.0/24",
+    "--min-rejections=1",
+    "--label=spam",
+    "--older-than=3h",
+    "--newer-than=5h",
+  ];
+  expect(await runToken("purge", ...filters)).toMatchObject({
+    stderr: "",
+    stdout: expect.stringContaining("This would delete 1 token and"),
+  });
+});
+
+test("token purge keeps a token that was created with a key, unless --include-protected is set", async () => {
+  const { discovery, clock, runToken } = await openService();
+  const { token } = await discovery.create({ size: 1, caller: { from: "192.0.2.1", keyName: "team" } });
+  clock.now += 3_600_000;
+  expect((await runToken("purge", "--older-than=1h", "--yes")).stderr).toContain("keeps 1 protected token");
+  await runToken("purge", "--older-than=1h", "--include-protected");
+  expect((await discovery.find(token)).type).toBe("live");
+  await runToken("purge", "--older-than=1h", "--include-protected", "--yes");
+  expect((await discovery.find(token)).type).not.toBe("live");
+});
+
+test.for([
+  ["--label=b", ["b"]],
+  ["--created-by=team", ["a"]],
+  ["--domain=a.example.com", ["a"]],
+  ["--state=complete", ["b"]],
+  ["--refused", ["c"]],
+  ["--older-than=1h", ["a", "b"]],
+  ["--newer-than=1h", ["c"]],
+  ["--limit=3", ["a", "b", "c"]],
+  ["--limit=2", ["a", "b"]],
+] as const)("token list %s shows the tokens %j", async ([flag, labels]) => {
+  const { discovery, clock, createToken, put, runToken } = await openService();
+  const caller = { from: "192.0.2.1", keyName: "team" };
+  await discovery.create({ size: 1, label: "a", domain: "a.example.com", caller });
+  clock.now += 3_600_000;
+  await put(`${await createToken("?size=1&label=b")}/a1`, "m=http://10.0.0.1:2380");
+  clock.now += 3_600_000;
+  await put(`${await createToken("?size=1&label=c")}/a1`, "m=nonsense");
+  const { stdout, stderr } = await runToken("list", "--json", flag);
+  expect(JSON.parse(stdout)).toMatchObject(labels.map((label) => ({ label })));
+  expect(stderr.includes("more tokens match")).toBe(flag === "--limit=2");
+});
+
+test("token extend adds --by to the token's lifetime", async () => {
+  const { discovery, runToken } = await openService();
+  const { token, expiresAt = 0 } = await discovery.create({ size: 1 });
+  await runToken("extend", token, "--by=90s");
+  expect(await discovery.find(token)).toMatchObject({ cluster: { expiresAt: expiresAt + 90_000 } });
+});
+
+test.for(["an admin key", "a join URL"])(
+  "with %s, token delete needs --yes only for a permanent token",
+  async (proof) => {
+    const { admin, adminFlags } = await startService(["--dns-allow-domain=example.com"]);
+    const signed = proof === "a join URL";
+    const remove = (...args: string[]) =>
+      runHere(["token", "delete", ...args, ...(signed ? [] : adminFlags)]);
+    const expiring = await admin.create({ size: 1, signed });
+    const permanent = await admin.create({ size: 1, signed, domain: "a.example.com" });
+    await remove(expiring.url);
+    expect((await remove(permanent.url)).stderr).toContain("is permanent, and was not deleted");
+    expect(await admin.list()).toHaveLength(1);
+    await remove(permanent.url, "--yes");
+    expect(await admin.list()).toEqual([]);
+  },
+);
