@@ -124,6 +124,16 @@ test("/new rejects a body that is not a form, is malformed, or is too large", as
   expect((await post(`x=${"x".repeat(70_000)}`, urlencoded)).status).toBe(413);
 });
 
+test.for([
+  [65_536, 200],
+  [65_537, 413],
+] as const)("a form of %i bytes gets status %i, with and without Content-Length", async ([bytes, status]) => {
+  const { app } = await openHarness();
+  const body = new URLSearchParams("x=".padEnd(bytes, "x"));
+  for (const headers of [new Headers(), new Headers({ "Content-Length": String(bytes) })])
+    expect((await app.request("/new", { method: "POST", body, headers })).status).toBe(status);
+});
+
 test("the discovery URL uses --public-url if it is set", async () => {
   const { app } = await openHarness({ publicUrl: "https://discovery.example.com" });
   const response = await app.request("http://10.0.0.1:8087/new");
@@ -161,6 +171,12 @@ test.each(["?size=", "?size"])("/new%s creates a token for three members", async
   const { app, createToken } = await openHarness();
   const response = await app.request(`${await createToken(query)}/_config/size`);
   expect(await response.json()).toMatchObject({ node: { value: "3" } });
+});
+
+test.each([1, 65_535])("/new accepts client-port=%i", async (port) => {
+  const { app, createToken } = await openHarness();
+  const path = await createToken(`?client-port=${port}`);
+  expect(await readJson(app.request(`${path}?status`))).toMatchObject({ client_port: port });
 });
 
 test.each(["0", "65536", "-1", "1e3", "etcd"])("/new rejects client-port=%s", async (port) => {

@@ -151,6 +151,16 @@ test("an announcement that is old, postdated or long is rejected", () => {
   ]);
 });
 
+test("an announcement may be almost expired, a minute ahead, or 2048 characters long", () => {
+  const token = new SignedToken();
+  token.send(report(NOW, 1));
+  const padded = { ...announcement(NOW, 3), token: TOKEN, padding: "" };
+  padded.padding = "x".repeat(2048 - JSON.stringify(padded).length);
+  for (const each of [announcement(NOW - ANNOUNCEMENT_TTL_MS + 1, 1), announcement(NOW + 60_000, 2), padded])
+    token.send(each);
+  expect(token.cluster.signed?.announcements).toHaveLength(3);
+});
+
 test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {
   const token = new SignedToken({ tokenTtlMs: 1 });
   const ahead = report(NOW + CLOCK_SKEW_MAX_MS, 1);

@@ -12,6 +12,8 @@ describe("a domain", () => {
     ["a_b.example", undefined],
     ["10.0.0.1", undefined],
     [`${"a".repeat(64)}.example`, undefined],
+    [`${"a".repeat(63)}.example`, `${"a".repeat(63)}.example`],
+    [`${"a.".repeat(126)}a`, `${"a.".repeat(126)}a`],
     [`${"a.".repeat(126)}ab`, undefined],
     ["*.example.com", undefined],
   ])("%j is normalized to %s", (text, domain) => {

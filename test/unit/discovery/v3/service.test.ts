@@ -389,6 +389,16 @@ describe("a v3 watch", () => {
     expect(events(v3, await early.next())[0]).toMatch(selectByStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
   });
 
+  test("is rejected if its stream already has 100 watches", async () => {
+    const v3 = await openV3Harness();
+    const watching = v3.client.watch();
+    for (let n = 0; n <= 100; n++) watching.send({ createRequest: newWatchCreateRequest(members(v3)) });
+    for (let n = 0; n < 100; n++) expect(await watching.next()).toMatchObject({ canceled: false });
+    expect(await watching.next()).toMatchObject({
+      cancelReason: "etcdserver: more than 100 watches on a stream",
+    });
+  });
+
   test("shares a stream with others, and supports ids, filters, progress requests and cancellation", async () => {
     const v3 = await openV3Harness();
     const watching = startWatch(v3, { watchId: 7 });
