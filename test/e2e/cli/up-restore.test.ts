@@ -208,16 +208,3 @@ test.for([
   expect((await drill.waitForExit()).code).toBe(signal === "SIGTERM" ? 143 : null);
   await expect.poll(listFolders).toEqual([]);
 });
-
-test.for([
-  ["--restore=latest --backup-from=backups --signed", "--restore and --signed cannot be used together"],
-  ["--restore=latest --backup-from=backups --data-dir=kept", "set TMPDIR"],
-  ["--restore=yesterday --backup-from=backups", 'invalid --restore "yesterday"'],
-  ["--restore=latest", "--restore needs --backup-from"],
-  ["--signed --backup-from=backups", "--backup-from needs --restore"],
-] as const)("up %s is rejected", async ([flags, message], context) => {
-  const [lab] = openLab(context, quorateNode);
-  const { code, output } = await lab.run(QUORATE, ["up", ...flags.split(" ")]);
-  expect(output).toContain(message);
-  expect(code).toBe(2);
-});

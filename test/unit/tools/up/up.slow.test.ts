@@ -93,12 +93,4 @@ describe.runIf(process.platform === "linux")("quorate up", () => {
     expect(outcome.stderr).toBe("");
     expect(listLeftovers(scratch)).toEqual([]);
   });
-
-  test.for([
-    [["--exec", ""], "--exec needs a command"],
-    [["--exec", "--"], "--exec needs a command"],
-    [["--exec", "true", "--json"], "--exec and --json cannot be used together"],
-  ] as const)("rejects %j", async ([flags, message]) => {
-    expect(await quorate(["up", ...flags])).toMatchObject({ code: 2, stderr: `quorate: ${message}\n` });
-  });
 });

@@ -1,17 +1,13 @@
 /** Runs `quorate pki` as a user does, and checks what it prints and what it rejects. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { type CommandResult, quorate } from "#test/unit/cli/support/command.ts";
+import { expect, test, vi } from "vitest";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { runHere } from "#test/unit/cli/support/run-here.ts";
 
-function folder(): {
-  readonly dir: string;
-  readonly pki: (...args: readonly string[]) => Promise<CommandResult>;
-} {
-  const dir = join(mkdtempSync(join(tmpdir(), "quorate-pki-")), "pki");
-  onTestFinished(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
-  return { dir, pki: (...args) => quorate(["pki", ...args], { env: { QUORATE_DIR: dir } }) };
+function folder() {
+  const dir = join(createTemporaryFolder(), "pki");
+  vi.stubEnv("QUORATE_DIR", dir);
+  return { dir, pki: (...args: readonly string[]) => runHere(["pki", ...args]) };
 }
 
 test("pki creates a CA, issues certificates with their flags, and inspects, renews and revokes them", async () => {
@@ -47,14 +43,48 @@ test("pki creates a CA, issues certificates with their flags, and inspects, rene
     stderr: expect.stringMatching(/root-client\.pem is valid/) as string,
   });
   expect((await pki("revoke", join(dir, "root-client.pem"))).code).toBe(0);
-  expect((await pki("renew", "--within=9000d")).stderr).not.toContain("root-client.pem");
+  expect((await pki("renew")).stderr).toContain("nothing to renew");
+  const renewed = (await pki("renew", "--within=9000d")).stderr;
+  expect(renewed).toContain("infra1-peer.pem");
+  expect(renewed).not.toContain("root-client.pem");
   const json = JSON.parse((await pki("inspect", "--json", join(dir, "infra1-peer.pem"))).stdout) as unknown;
   expect(json).toMatchObject([
-    { subject: "CN=infra1", names: ["infra1.example.com", "10.0.1.11"], faults: [] },
+    {
+      subject: "CN=infra1",
+      names: ["infra1.example.com", "10.0.1.11"],
+      usages: ["server", "client"],
+      faults: [],
+    },
   ]);
 });
 
+test("pki gives the CA and a server certificate the names and the lifetime that the flags ask for", async () => {
+  const { dir, pki } = folder();
+  await pki("init", "--name=staging", "--validity=2412h");
+  const server = await pki(
+    "server",
+    "--name=m1",
+    "--hosts=10.0.1.11",
+    "--discovery-srv=d.test.",
+    "--validity=50d",
+  );
+  expect(server.stdout).toBe(
+    `--cert-file=${dir}/m1-server.pem --key-file=${dir}/m1-server.key --client-cert-auth ` +
+      `--trusted-ca-file=${dir}/ca.pem --client-crl-file=${dir}/crl.der\n`,
+  );
+  const { code, stdout } = await pki("inspect");
+  expect(code).toBe(0);
+  expect(stdout).toMatch(/authority CN=staging[^]* 100 days left/);
+  expect(stdout).toContain("server and client CN=m1");
+  const names = /^ {2}for (.*)/m.exec(stdout)?.[1]?.split(", ");
+  expect(names).toEqual(
+    expect.arrayContaining(["10.0.1.11", "m1.d.test", "d.test", "*.d.test", "localhost", "127.0.0.1"]),
+  );
+  expect((await pki("client", "--name", "n".repeat(64), "--validity=50d")).code).toBe(0);
+});
+
 test.each([
+  [["client", "--name", "n".repeat(65)], "expected up to 64 letters"],
   [["peer"], "--hosts is missing"],
   [["peer", "--hosts", "https://10.0.1.11:2380"], "expected a host name or IP address without scheme"],
   [["server", "--hosts", "*.example.com"], "--name is required"],
