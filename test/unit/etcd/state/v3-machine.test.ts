@@ -182,6 +182,15 @@ test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
   });
 });
 
+test("a put that would fill the quota exactly exceeds it", () => {
+  const { machine } = new Member({ quotaBytes: 1000 });
+  const fits = (valueBytes: number): boolean =>
+    machine.isWithinQuota({ kind: "put", request: put("a", { value: new Uint8Array(valueBytes) }) });
+  // Like etcd, a member charges 256 bytes on top of the key and the value.
+  const freeBytes = 1000 - machine.backend.size - 256 - "a".length;
+  expect([fits(freeBytes - 1), fits(freeBytes)]).toEqual([true, false]);
+});
+
 test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes or compactions", () => {
   const member = new Member();
   member.mustServe("put", put("a"));

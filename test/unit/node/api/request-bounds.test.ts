@@ -5,6 +5,7 @@ import { request } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { parseMediaType } from "#node/api/http/go-query.ts";
+import { parsePeerUrls } from "#node/api/peer-urls.ts";
 import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
 import type { Method } from "#wire/grpc/service.ts";
@@ -54,6 +55,12 @@ test.each([
   const { url } = await serveApi();
   for (const method of ["PUT", "POST"])
     expect((await fetch(`${url}/v2/keys/${method}${key}`, { method })).status).toBe(status);
+});
+
+test("a member may have exactly 64 peer URLs of 2,048 characters", () => {
+  const buildUrl = (length: number): string => `${"http://".padEnd(length - 2, "a")}:1`;
+  expect(parsePeerUrls(times(64, buildUrl(2048)))).toHaveLength(64);
+  expect(() => parsePeerUrls([buildUrl(2049)])).toThrow("up to 2048 characters");
 });
 
 test("the gateway delays the rejection of a very large body, but not of a small one", async () => {

@@ -155,7 +155,8 @@ test("passwords are proposed as hashes, and in plain text only in a 3.4 cluster"
   node.clusterVersion = "3.4.0";
   await user("b", "secret3");
   expect(node.proposed.at(-1)?.request).toMatchObject({ password: "secret3" });
-  expect(await describeRejection(user("c", "ä".repeat(37)))).toBe(
+  await user("c", "ä".repeat(36));
+  expect(await describeRejection(user("d", `${"ä".repeat(36)}a`))).toBe(
     "2 bcrypt: password length exceeds 72 bytes",
   );
 });
