@@ -97,6 +97,7 @@ test.each([
   "--listen-peer-urls=https://127.0.0.1:1 --proxy=on",
   "--v2-deprecation=gone",
   "--log-level=DEBUG",
+  "--max-learners=0",
   "--tls-min-version=TLS1.3 --tls-max-version=TLS1.3",
 ])("the settings check accepts %j", (flags) => {
   expect(() => check(flags.split(" ").filter((flag) => flag !== ""))).not.toThrow();

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
 import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
 import { readNodeConfig } from "#etcd/config/read-node-config.ts";
@@ -44,6 +44,8 @@ test("without flags, a node has etcd's defaults", () => {
     heartbeatMs: 100,
     electionMs: 1000,
     preVote: true,
+    unsafeNoFsync: false,
+    forceNewCluster: false,
     strictReconfigCheck: true,
     maxRequestBytes: 1_572_864,
     advertisePeerUrls: ["http://localhost:2380"],
@@ -122,25 +124,48 @@ describe("derived settings", () => {
     expect(config("--log-outputs=stdout,/tmp/x,stdout").logOutputs).toEqual(["/tmp/x", "stdout"]);
     expect(config("--log-output=stdout").logOutputs).toEqual(["stdout"]);
   });
+});
 
-  test("client and peer TLS flags go to their own TLS settings", () => {
-    const found = config(
-      "--cert-file=c",
-      "--key-file=k",
-      "--client-cert-allowed-hostname=h",
-      "--peer-client-cert-auth",
-      "--peer-cert-allowed-cn=a,b",
-      "--tls-max-version=TLS1.3",
-      "--experimental-peer-skip-client-san-verification",
-    );
-    expect(found.clientTls).toMatchObject({ certFile: "c", keyFile: "k", allowedHostnames: ["h"] });
-    expect(found.peerTls).toMatchObject({
-      clientCertAuth: true,
-      allowedCommonNames: ["a", "b"],
-      skipClientSanVerification: true,
-    });
-    expect(found.tlsMaxVersion).toBe("TLSv1.3");
-  });
+test.for<[string, Partial<NodeConfig>]>([
+  ["--wal-dir=w --max-wals=2 --max-snapshots=3", { walDir: "w", maxWals: 2, maxSnapshots: 3 }],
+  ["--snapshot-count=7", { snapshotCount: 7, snapshotCountSince36: 7 }],
+  ["--heartbeat-interval=7 --election-timeout=70", { heartbeatMs: 7, electionMs: 70 }],
+  ["--initial-election-tick-advance=false", { initialElectionTickAdvance: false }],
+  ["--pre-vote=false", { preVote: false }],
+  ["--unsafe-no-fsync", { unsafeNoFsync: true }],
+  ["--socket-reuse-port", { socketReusePort: true }],
+  ["--self-signed-cert-validity=7", { selfSignedCertValidityYears: 7 }],
+  ["--tls-max-version=TLS1.3", { tlsMaxVersion: "TLSv1.3" }],
+  ["--discovery-proxy=http://p:1", { discoveryProxy: "http://p:1" }],
+  ["--name-server=192.0.2.1:54", { nameServers: [{ host: "192.0.2.1", port: 54 }] }],
+  ["--proxy-failure-wait=1 --proxy-refresh-interval=2", { proxyFailureWaitMs: 1, proxyRefreshIntervalMs: 2 }],
+  ["--proxy-read-timeout=1 --proxy-write-timeout=2", { proxyReadTimeoutMs: 1, proxyWriteTimeoutMs: 2 }],
+  ["--proxy-dial-timeout=1", { proxyDialTimeoutMs: 1 }],
+  ["--log-format=console --enable-log-rotation", { logFormat: "console", enableLogRotation: true }],
+])("%s sets %j and nothing else", ([flags, changed]) => {
+  expect(config(...flags.split(" "))).toEqual({ ...config(), ...changed });
+});
+
+test.for<[string, string, Partial<TlsFlags>]>([
+  ["--cert-file=x", "--peer-cert-file=x", { certFile: "x" }],
+  ["--key-file=x", "--peer-key-file=x", { keyFile: "x" }],
+  ["--client-cert-file=x", "--peer-client-cert-file=x", { clientCertFile: "x" }],
+  ["--client-key-file=x", "--peer-client-key-file=x", { clientKeyFile: "x" }],
+  ["--client-cert-auth", "--peer-client-cert-auth", { clientCertAuth: true }],
+  ["--trusted-ca-file=x", "--peer-trusted-ca-file=x", { trustedCaFile: "x" }],
+  ["--client-crl-file=x", "--peer-crl-file=x", { crlFile: "x" }],
+  ["--auto-tls", "--peer-auto-tls", { autoTls: true }],
+  ["--client-cert-allowed-hostname=x", "--peer-cert-allowed-hostname=x", { allowedHostnames: ["x"] }],
+])("%s applies only to clients, and %s only to peers", ([clientFlag, peerFlag, changed]) => {
+  const defaults = config();
+  expect(config(clientFlag)).toEqual({ ...defaults, clientTls: { ...defaults.clientTls, ...changed } });
+  expect(config(peerFlag)).toEqual({ ...defaults, peerTls: { ...defaults.peerTls, ...changed } });
+});
+
+test("allowed common names come from a flag for peers, and from the config file for clients", () => {
+  expect(config("--peer-cert-allowed-cn=a,b").peerTls.allowedCommonNames).toEqual(["a", "b"]);
+  const path = file("client-transport-security: {allowed-cn: [app]}");
+  expect(config(`--config-file=${path}`).clientTls.allowedCommonNames).toEqual(["app"]);
 });
 
 describe("the config file", () => {

@@ -41,6 +41,22 @@ test("without flags, the v3 settings have etcd's defaults", () => {
   });
 });
 
+test.for<[string, Partial<V3Config>]>([
+  ["--backend-batch-interval=1ms --backend-batch-limit=2", { batchIntervalMs: 1, batchLimit: 2 }],
+  ["--compaction-batch-limit=1", { compactionBatchLimit: 1 }],
+  ["--grpc-keepalive-min-time=1ms", { grpcKeepaliveMinTimeMs: 1 }],
+  ["--grpc-keepalive-interval=1ms", { grpcKeepaliveIntervalMs: 1 }],
+  ["--grpc-keepalive-timeout=1ms", { grpcKeepaliveTimeoutMs: 1 }],
+  ["--bcrypt-cost=12", { bcryptCost: 12 }],
+  ["--watch-progress-notify-interval=1s", { watchProgressMs: 1000 }],
+  ["--warning-apply-duration=1ms --warning-unary-request-duration=2ms", { warningApplyMs: 1, slowCallMs: 2 }],
+  ["--feature-gates=LeaseCheckpoint=true", { leaseCheckpoint: true }],
+  ["--feature-gates=LeaseCheckpointPersist=true", { leaseCheckpointPersist: true }],
+  ["--feature-gates=StopGRPCServiceOnDefrag=true", { stopGrpcOnDefrag: true }],
+])("%s sets %j and no other v3 setting", ([flags, changed]) => {
+  expect(read(...flags.split(" "))).toEqual({ ...read(), features: expect.anything(), ...changed });
+});
+
 test("a quota of 0 is 2 GiB, a negative one is unlimited", () => {
   expect(read("--quota-backend-bytes=0").quotaBytes).toBe(2 ** 31);
   expect(read("--quota-backend-bytes=-1").quotaBytes).toBe(Number.POSITIVE_INFINITY);

@@ -141,6 +141,13 @@ describe("bootstrap with a discovery URL", () => {
     expect(existsSync(join(own.dataDir, "discovery-registration"))).toBe(true);
   });
 
+  test("reaches the service through --discovery-proxy", async () => {
+    const service = await startTokenService(1);
+    const proxy = `--discovery-proxy=${new URL(service.tokenUrl).origin}`;
+    await bootstrap(by("http://discovery.invalid/t", "a", proxy), tools());
+    expect(service.names()).toEqual(["a"]);
+  });
+
   test("turns an extra member into a proxy when the cluster is full", async () => {
     const service = await startTokenService(2);
     service.register("b");
@@ -188,6 +195,15 @@ test("a member that joins a running cluster takes its IDs and member list from t
     clusterId: 77n,
     members: known.members,
   });
+});
+
+test("a member does not join a cluster that is newer than its --cluster-version", async () => {
+  const known = { clusterId: 77n, members: [member(5n, [A], "a"), member(6n, [B])], cluster: "3.6.0" };
+  const flags = ["--name=b", "--initial-cluster-state=existing", `--initial-cluster=a=${A},b=${B}`];
+  const joinAs = (version: string) =>
+    bootstrap(config(...flags, `--cluster-version=${version}`), tools(fakeClusterClient({ [A]: known })));
+  await expect(joinAs("3.5")).rejects.toThrow("incompatible");
+  expect(await joinAs("3.6")).toMatchObject({ memberId: 6n });
 });
 
 describe("a proxy finds the peer URLs", () => {

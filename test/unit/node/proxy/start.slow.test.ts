@@ -11,6 +11,7 @@ import { createLogger } from "#lib/log/logger.ts";
 import { type Proxy, startProxy } from "#node/proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
+import { createTestAuthority, listTlsFlags } from "../authority.ts";
 import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
 
 interface Started extends Proxy {
@@ -253,3 +254,43 @@ test.skipIf(!HAS_OPENSSL)(
     expect(await text(await start(peerUrls, ["--peer-auto-tls"]))).toBe("got");
   },
 );
+
+test("the proxy connects to members with its client TLS flags, or with its peer flags if it has none", async () => {
+  const trusted = createTestAuthority().issue("trusted");
+  const foreign = createTestAuthority().issue("foreign");
+  const secure = await openCluster();
+  const keyPair = { cert: readFileSync(trusted.certFile), key: readFileSync(trusted.keyFile) };
+  const server = createTlsServer(keyPair, (socket) => secure.server.emit("connection", socket));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const member = await openCluster("", {
+    clientURLs: [`https://127.0.0.1:${(server.address() as AddressInfo).port}`],
+  });
+  const connects = async (...flags: string[]) => (await text(await start([member.url], flags))) === "got";
+
+  expect(await connects(...listTlsFlags("--peer-", trusted))).toBe(true);
+  expect(await connects(...listTlsFlags("--peer-", trusted), `--trusted-ca-file=${foreign.caFile}`)).toBe(
+    false,
+  );
+  expect(await connects(...listTlsFlags("--peer-", foreign), ...listTlsFlags("--", trusted))).toBe(true);
+  expect(await connects("--peer-auto-tls")).toBe(false);
+  expect(await connects("--auto-tls")).toBe(true);
+});
+
+test("the proxy applies --proxy=readonly to both HTTP versions, and applies --cors", async () => {
+  const member = await openCluster();
+  const [url = ""] = (await start([member.url], ["--proxy=readonly", "--cors=http://good.test:80"]))
+    .clientUrls;
+  expect((await fetch(url, { method: "PUT" })).status).toBe(501);
+  expect(await exchange(Number(new URL(url).port), "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")).toBe("");
+  const { headers } = await fetch(url, { headers: { origin: "http://good.test:80" } });
+  expect(headers.get("access-control-allow-origin")).toBe("http://good.test:80");
+});
+
+test("the proxy gives up on a silent member after --proxy-read-timeout", async () => {
+  const silent = await openMember(() => undefined);
+  const member = await openCluster("", { clientURLs: [silent.url] });
+  expect(await text(await start([member.url], ["--proxy-read-timeout=1"]))).toContain(
+    "unable to get response",
+  );
+});

@@ -4,7 +4,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { Databases } from "#node/member/data/databases.ts";
+import { buildV3Options, Databases } from "#node/member/data/databases.ts";
+import { buildNodeConfig } from "#test/support/node-config.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { temporaryFolder } from "#test/unit/etcd/wal/support/logs.ts";
 import { newPutRequest } from "#wire/proto/gen/rpc.ts";
@@ -25,4 +26,14 @@ test("a database that was installed during shutdown and never adopted is closed 
   await databases.close();
   // SQLite deletes its log when the last connection closes.
   expect(readdirSync(folder)).toEqual(["v3-0000000000000002.sqlite"]);
+});
+
+test.for([
+  ["LeaseCheckpoint=false", undefined, false],
+  ["LeaseCheckpoint=true", 300_000, false],
+  ["LeaseCheckpoint=true,LeaseCheckpointPersist=true", 300_000, true],
+] as const)("--feature-gates=%s reaches the leases", ([gates, checkpointMs, isCheckpointKept]) => {
+  const config = buildNodeConfig(`--feature-gates=${gates}`);
+  const { leases } = buildV3Options(config, { simple: undefined, jwt: undefined });
+  expect(leases).toMatchObject({ checkpointMs, isCheckpointKept });
 });

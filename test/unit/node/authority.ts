@@ -1,0 +1,31 @@
+/** A CA for tests of TLS flags. It uses quorate's own code, because that is much faster than starting openssl. */
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
+import type { TlsFiles } from "#wire/pki/tls.ts";
+
+const DAY_MS = 86_400_000;
+
+export function createTestAuthority() {
+  const folder = createTemporaryFolder();
+  const authority = createAuthority(folder, "test authority", 2 * DAY_MS, new Date());
+  const issue = (commonName: string, host = "127.0.0.1"): TlsFiles => {
+    const files = getKeyPairFiles(folder, commonName);
+    issuePair(
+      authority,
+      files,
+      { commonName, hosts: [host], usages: ["server", "client"] },
+      DAY_MS,
+      new Date(),
+    );
+    return { ...files, caFile: authority.caFile };
+  };
+  return { authority, issue };
+}
+
+export function listTlsFlags(prefix: "--" | "--peer-", { certFile, keyFile, caFile }: TlsFiles): string[] {
+  return [
+    `${prefix}cert-file=${certFile}`,
+    `${prefix}key-file=${keyFile}`,
+    `${prefix}trusted-ca-file=${caFile}`,
+  ];
+}
