@@ -156,7 +156,8 @@ export function applyDefaults(
   if (command.fallsBackToProxy) assertNoOpenProxy(member);
   const given = command.settings.credentials;
   const credentials = derivedTls.client ? toRootCredentials(given, member, paths) : given;
-  return { ...command, etcd, config, settings: { ...command.settings, member, credentials } };
+  const policy = { ...command.settings.policy, retention: config.v3.autoCompaction };
+  return { ...command, etcd, config, settings: { ...command.settings, member, credentials, policy } };
 }
 
 /**

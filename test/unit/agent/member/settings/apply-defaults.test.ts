@@ -64,6 +64,15 @@ test.for([
   expect(apply(line).etcd.toRestartLaunch("").environment["ETCD_AUTO_COMPACTION_RETENTION"]).toBe(expected);
 });
 
+test.for([
+  ["", { mode: "periodic", periodMs: 3_600_000 }],
+  ["--auto-compaction-retention=8h", { mode: "periodic", periodMs: 8 * 3_600_000 }],
+  ["--auto-compaction-retention=0", undefined],
+  ["--auto-compaction-mode=revision --auto-compaction-retention=9", { mode: "revision", revisions: 9 }],
+] as const)("the agent of `etcd %s` compacts with its member's retention, %j", ([line, expected]) => {
+  expect(apply(line).settings.policy.retention).toEqual(expected);
+});
+
 test("a file's TLS section keeps its own certificate, while the other section is completed", () => {
   const file =
     "client-transport-security: {Cert-File: a, key-file: b}\npeer-transport-security: {cert-file: , allowed-hostname: [c]}";
