@@ -13,16 +13,8 @@ import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import {
-  KEY,
-  NEW_CLUSTER,
-  OLD_CLUSTER,
-  openDisk,
-  RUNNING,
-  storeMember,
-} from "./backup/jobs/stored-machine.ts";
+import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 
 const HISTORY = { applied: [{ put: buildPut("a") }], pending: [{ put: buildPut(LEFT_KEY, "a1") }] };
 const TARGET = { cluster: NEW_CLUSTER, revision: 2e12 };
@@ -40,31 +32,6 @@ async function startBucket(respond: RequestListener = () => {}): Promise<Server>
   });
   return server;
 }
-
-test("a recovery returns to data that was moved aside with its separate log", async () => {
-  const { location } = await storeMember({ ...HISTORY, walDir: join(createTemporaryFolder(), "wal") });
-  const disk = openDisk(location);
-  disk.moveAside("a test");
-  const [aside] = await disk.inspectAside(RUNNING);
-  expect(aside).toMatchObject({ clusterId: formatId(OLD_CLUSTER.id), contents: { revision: 2 } });
-  expect(await disk.build({ ...TARGET, source: { type: "data", folder: aside?.folder } }, RUNNING)).toEqual([
-    "a1",
-  ]);
-  disk.install();
-  expect(disk.readData()).toMatchObject({
-    clusterId: formatId(NEW_CLUSTER.id),
-    members: [{ name: "default" }],
-  });
-  expect(readdirSync(join(location.dataDir, "agent"))).toEqual([]);
-});
-
-test("an inspection is repeated only when a file has changed", async () => {
-  const { location, db } = await storeMember(HISTORY);
-  const disk = openDisk(location);
-  expect(await disk.inspectData(RUNNING)).toBe(await disk.inspectData(RUNNING));
-  truncateSync(db, 9000);
-  expect(await disk.inspectData(RUNNING)).toHaveProperty("damage");
-});
 
 test("nothing is built from the data of a running member", async () => {
   const { location } = await storeMember(HISTORY);

@@ -1,4 +1,4 @@
-/** The methods that start no process. test/unit/agent/jobs.slow.test.ts has the others. */
+/** The methods that run no job. machine-jobs.isolated.test.ts and jobs.slow.test.ts have the others. */
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -211,6 +211,64 @@ test("a file may tell a machine to wait, and etcd never sees that value", () => 
 });
 
 test("join rejects a watchdog that is too short for a busy member", () => {
-  expect(() => readJoin(command("etcd"), "--watchdog=30ms")).toThrow("--watchdog 0.03s would kill");
+  expect(() => readJoin(command("etcd"), "--watchdog=2999ms")).toThrow("--watchdog 2.999s would kill");
   expect(readJoin(command("etcd"), "--watchdog=3s").watchdogMs).toBe(3000);
+});
+
+test.for([
+  ["--join-only", { joinOnly: true }],
+  ["--rejoin", { rejoin: true }],
+  ["--discovery-fallback=wait", { isSpare: true }],
+  ["--discovery-fallback=proxy", {}],
+  ["--backup-to=/b", { takesBackups: true }],
+  ["--backup-to=none", { declinesBackups: true }],
+  ["--manage-space=false", { managesSpace: false }],
+  ["--maintenance-window=2:00-4:00", { maintenanceWindow: { text: "2:00-4:00", start: 120, end: 240 } }],
+  ["--exit-to-restart", { exitsToRestart: true }],
+] as const)("join %s changes only %j in the agent's policy", ([flag, change]) => {
+  const etcd = command("etcd --quota-backend-bytes=5000", {}, JOIN_URL);
+  expect(readJoin(etcd, flag).settings.policy).toEqual({
+    joinOnly: false,
+    rejoin: false,
+    isSpare: false,
+    isProxy: false,
+    replaceAfterMs: 300_000,
+    takesBackups: false,
+    declinesBackups: false,
+    managesSpace: true,
+    exitsToRestart: false,
+    quotaBytes: 5000,
+    ...change,
+  });
+});
+
+test.for([
+  [
+    "--backup-interval=2m --backup-piece-interval=3s",
+    { backup: { intervalMs: 120_000, pieceIntervalMs: 3000 } },
+  ],
+  ["--backup-to=none --backup-piece-interval=off", { backup: { to: "", pieceIntervalMs: 0 } }],
+  ["--discovery-cacert=a", { token: { tls: { caFile: "a" }, proxy: "http://proxy:1" } }],
+  ["--discovery-cert=b --discovery-key=c", { token: { tls: { certFile: "b", keyFile: "c" } } }],
+  ["--cacert=a --cert=b --key=c", { credentials: { cacert: "a", cert: "b", key: "c" } }],
+  ["--user=a --password=b", { credentials: { user: "a", password: "b" } }],
+  ["--insecure-transport", { credentials: { insecureTransport: true, insecureSkipTlsVerify: false } }],
+  ["--insecure-skip-tls-verify", { credentials: { insecureTransport: false, insecureSkipTlsVerify: true } }],
+  ["--name-server=10.0.0.1:54", { nameServers: [{ host: "10.0.0.1", port: 54 }] }],
+] as const)("join %s gives the agent the settings %j", ([flags, expected]) => {
+  const etcd = command("etcd --discovery-proxy=http://proxy:1", {}, JOIN_URL);
+  expect(readJoin(etcd, ...flags.split(" ")).settings).toMatchObject(expected);
+});
+
+test.for([
+  "--address=eth0",
+  "--join-only",
+  "--rejoin",
+  "--agent-port=2384",
+  "--listen-status=:2385",
+  "--tls-san=a",
+  "--revoked=a",
+  "--maintenance-window=2:00-4:00",
+])("with an open token, join rejects %s instead of ignoring it", (flag) => {
+  expect(() => readJoin(command("etcd"), flag)).toThrow(`${flag.split("=")[0]} needs a join URL`);
 });
