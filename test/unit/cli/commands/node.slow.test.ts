@@ -315,3 +315,9 @@ describe("the node's command line", () => {
     });
   });
 });
+
+test("a node with --backup-to says to run under the agent", async () => {
+  const { code, stderr } = await quorate(["node", "--backup-to", "backups"]);
+  expect(stderr).toContain("--backup-to is a setting of `quorate join`");
+  expect(code).toBe(1);
+});

@@ -1,6 +1,7 @@
 /** The simulator runs what these commands do with a request. This file checks how their flags become that request. */
 import { beforeEach, expect, test, vi } from "vitest";
 import { locateCluster } from "#agent/api/locate-cluster.ts";
+import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { leaveCluster } from "#agent/membership/remove-members.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import { restartCluster } from "#agent/restart-cluster.ts";
@@ -8,6 +9,8 @@ import type { SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import { confirmPlan, promptUser } from "#cli/support/prompt.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { SignedToken } from "#client/signed/signed-token.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 
@@ -50,6 +53,11 @@ test.for([
 test.for([
   ["recover --yes", { gone: [] }],
   ["recover --gone m2,m3 --from m1", { gone: ["m2", "m3"], from: "m1" }],
+  ["recover --size 5 --machine a", { gone: [], size: 5 }],
+  [
+    "restore --time latest --skip-backup --backup-from /b",
+    { gone: [], time: "latest", skipsBackup: true, origin: { location: "/b" } },
+  ],
   ["restore --revision 7", { gone: [], time: "latest", revision: 7, skipsBackup: false }],
   ["restore --time 2026-01-31T08:00:00Z", { gone: [], time: Date.UTC(2026, 0, 31, 8), skipsBackup: false }],
 ] as const)("`quorate %s` requests %j", async ([command, request]) => {
@@ -76,4 +84,50 @@ test.for([
   await run(command);
   const io = vi.mocked(recoverCluster).mock.lastCall?.[0];
   expect(await io?.confirmGone({ label: "m2" } as SilentMember)).toBe(isGone);
+});
+
+test("`quorate restore --from-cluster` reads the backups with the other cluster's keys", async () => {
+  const other = new TokenKey();
+  await run(`restore --time latest --backup-from /b --from-cluster ${formatJoinUrl("http://a", other)}`);
+  expect(vi.mocked(recoverCluster).mock.lastCall?.[1].origin).toEqual({
+    location: "/b",
+    keys: deriveBackupKeys(other),
+  });
+});
+
+test("restart, recover and leave use their time limits and --machine", async () => {
+  const addresses = ["a:2384"];
+  await run("restart --machine a --min-ready 7s --timeout 9s");
+  expect(vi.mocked(restartCluster).mock.lastCall?.[0]).toMatchObject({
+    addresses,
+    minReadyMs: 7000,
+    timeoutMs: 9000,
+  });
+  await run("recover --machine a --wait 3s");
+  expect(vi.mocked(recoverCluster).mock.lastCall?.[0]).toMatchObject({ addresses, waitMs: 3000 });
+  await run("leave --name m2 --machine a --timeout 9s");
+  expect(vi.mocked(leaveCluster).mock.lastCall?.slice(0, 2)).toMatchObject([
+    { timeoutMs: 9000, skipsReport: true },
+    { token: undefined, agents: { addresses } },
+  ]);
+});
+
+test("`quorate leave` only sends a password to members without TLS if --insecure-transport is set", async () => {
+  const { stderr } = await runHere(["leave", "--name=m2", "--user=root:a", `--join-url=${JOIN_URL}`]);
+  expect(stderr).toContain("would go to any machine");
+  await run("leave --name=m2 --user=root:a --insecure-transport");
+});
+
+test.for([
+  ["recover --size 5 --label a", "token_unknown", [{ size: 5, label: "a", foundUntil: 0 }]],
+  ["recover --size 5", "token_deleted", []],
+  ["recover --size 5 --machine a", "token_unknown", []],
+  ["recover", "token_unknown", []],
+] as const)("`quorate %s` responds to %s by creating the tokens %j", async ([command, code, created]) => {
+  vi.spyOn(SignedToken.prototype, "read").mockRejectedValue(new RefusedError(code, "no token"));
+  const post = vi
+    .spyOn(SignedToken.prototype, "post")
+    .mockResolvedValue({ descriptor: undefined, registrations: [], report: undefined });
+  await run(command);
+  expect(post.mock.calls.flat()).toMatchObject(created);
 });

@@ -3,8 +3,8 @@ import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { STATUS } from "#test/unit/agent/api/samples.ts";
-import { KEY, OTHER_KEY, openTestPort, toPeerFlags } from "#test/unit/agent/api/test-port.ts";
+import { KEY, OTHER_KEY, toPeerFlags } from "#test/unit/agent/api/test-port.ts";
+import { openAgent } from "../support/open-agent.ts";
 import { runHere } from "../support/run-here.ts";
 
 /** Nothing listens here. */
@@ -12,35 +12,6 @@ const SERVICE = "http://127.0.0.1:1";
 
 function runStatus(args: readonly string[], key = KEY) {
   return runHere(["status", "--join-url", formatJoinUrl(SERVICE, key), ...args]);
-}
-
-/** The agent of a healthy cluster of one. */
-async function openAgent(more: Partial<MachineStatus> = {}, flags: readonly string[] = []) {
-  const agent = await openTestPort({ flags });
-  const contact = { name: "infra1", peerUrls: ["http://127.0.0.1:1"], agentPort: agent.port.port };
-  const members = [{ ...contact, id: "a1", clientUrls: [], isLearner: false }];
-  agent.api.status.mockImplementation(() =>
-    Promise.resolve({
-      ...STATUS,
-      ...contact,
-      activity: { type: "running" },
-      data: STATUS.data && { ...STATUS.data, members },
-      member: { role: "leader", version: "3.5.21", dbBytes: 20_480, appliedIndex: 9 },
-      aside: [],
-      faults: [],
-      warnings: [],
-      contacts: [],
-      attempts: [],
-      lineage: undefined,
-      driving: undefined,
-      isDefragmenting: undefined,
-      backup: undefined,
-      size: 1,
-      time: Date.now(),
-      ...more,
-    }),
-  );
-  return agent;
 }
 
 it("prints a healthy cluster's table and its page, without the secret and without asking the service", async () => {

@@ -2,7 +2,7 @@
 
 import { existsSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
@@ -11,7 +11,7 @@ import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { createDatabase } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { StoredChains } from "#test/unit/agent/backup/pieces/stored-chain.ts";
-import { quorate } from "#test/unit/cli/support/command.ts";
+import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
@@ -32,21 +32,19 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   await stored.addPiece(newest, 15, 16);
   truncateSync(join(folder, newest.name), 50);
   const backup = (action: string, ...args: string[]) =>
-    quorate(["backup", action, "--backup-from", folder, "--join-url", makeJoinUrl(key), ...args]);
+    runHere(["backup", action, "--backup-from", folder, "--join-url", makeJoinUrl(key), ...args]);
   const files = ["latest", "time", "whole", "revision"].map((name) => join(folder, `${name}.db`));
   const [latest = "", byTime = "", whole = "", byRevision = ""] = files;
   const none = join(folder, "none.db");
   const leftByKill = join(folder, "tmp12345678-tmp12345678-latest.db");
   writeFileSync(leftByKill, "dat");
-  const [listed, fetched, foreign, early] = await Promise.all([
-    backup("list"),
-    backup("fetch", latest),
-    backup("fetch", "--join-url", makeJoinUrl(new TokenKey()), none),
-    backup("fetch", "--time=2026-01-01T00:00Z", none),
-    backup("fetch", "--time=2026-01-31T08:00:05Z", byTime),
-    backup("fetch", "--time=2026-01-31T08:00:01Z", whole),
-    backup("fetch", "--revision=7", byRevision),
-  ]);
+  const listed = await backup("list");
+  const fetched = await backup("fetch", latest);
+  const foreign = await backup("fetch", "--join-url", makeJoinUrl(new TokenKey()), none);
+  const early = await backup("fetch", "--time=2026-01-01T00:00Z", none);
+  await backup("fetch", "--time=2026-01-31T08:00:05Z", byTime);
+  await backup("fetch", "--time=2026-01-31T08:00:01Z", whole);
+  await backup("fetch", "--revision=7", byRevision);
   expect(listed.stdout.split("\n")).toEqual([
     "TIME                  SIZE   GENERATION  REVISION  UNTIL                 LAST-REVISION",
     "2026-01-31T08:00:08Z  50 B   1           8         2026-01-31T08:00:12Z  12",
@@ -66,25 +64,24 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   expect([foreign.code, existsSync(none)]).toEqual([1, false]);
   expect(foreign.stderr).toContain("has no backup of this cluster");
   expect(early.stderr).toContain("the oldest one is --time 2026-01-31T08:00:01Z");
+
+  vi.stubEnv("QUORATE_PREVIOUS_JOIN_URL", makeJoinUrl(key));
+  vi.stubEnv("QUORATE_BACKUP_TO", folder);
+  expect(await runHere(["backup", "list", "--join-url", makeJoinUrl(new TokenKey())])).toEqual(listed);
 });
 
 test.for([
   ["backup fetch saved.db", "--backup-from is missing"],
   ["backup fetch --backup-from backups", "FILE is missing"],
   ["registry backup --to https://s3.example.com/bucket", "a server's URL goes in AWS_ENDPOINT_URL"],
+  ["backup list --backup-from backups --machine a", "cannot be used together"],
   ["join --backup-piece-interval 0s", "expected a duration from 1s to 10m, or off"],
   ["join --backup-to s3://backups/./c", 'a prefix without "."'],
   ["join --backup-to backups --discovery http://127.0.0.1:1/a -- etcd", "--backup-to needs a join URL"],
 ] as const)("quorate %s is bad usage", async ([words, message]) => {
-  const { code, stderr } = await quorate(words.split(" "));
+  const { code, stderr } = await runHere(words.split(" "));
   expect(stderr).toContain(message);
   expect(code).toBe(2);
-});
-
-test("a node with --backup-to says to run under the agent", async () => {
-  const { code, stderr } = await quorate(["node", "--backup-to", "backups"]);
-  expect(stderr).toContain("--backup-to is a setting of `quorate join`");
-  expect(code).toBe(1);
 });
 
 test("a join URL in the environment, even a damaged one, does not hide the registry's backups", async () => {
@@ -97,10 +94,11 @@ test("a join URL in the environment, even a damaged one, does not hide the regis
     },
   ];
   for (const { format, env } of cases) {
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     const folder = createTemporaryFolder();
     const store = new BackupStore(await openDestination(folder), format);
     await store.save({ ...NO_CLUSTER, time: Date.UTC(2026, 0, 1) }, [Buffer.from("registry")], 1);
-    expect((await quorate(["registry", "backup", "--backup-from", folder], { env })).stdout).toMatch(
+    expect((await runHere(["registry", "backup", "--backup-from", folder])).stdout).toMatch(
       /^TIME +SIZE\n2026-01-01/,
     );
   }

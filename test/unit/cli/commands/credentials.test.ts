@@ -1,0 +1,78 @@
+import { X509Certificate } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { KEY } from "#test/unit/agent/api/test-port.ts";
+import { makeMember } from "#test/unit/agent/rules/builders.ts";
+import { openAgent } from "../support/open-agent.ts";
+import { runHere } from "../support/run-here.ts";
+
+function issue(dir: string, ...flags: string[]) {
+  return runHere([
+    "credentials",
+    `--join-url=${formatJoinUrl("http://127.0.0.1:1", KEY)}`,
+    `--dir=${dir}`,
+    ...flags,
+  ]);
+}
+
+/** Returns the flag that names a machine whose cluster has a voter with these URLs, and a learner. */
+async function openCluster(client: "derived" | "own-ca", ...clientUrls: string[]): Promise<string> {
+  const members = [
+    makeMember(1, { clientUrls }),
+    makeMember(2, { clientUrls: ["https://b:1"], isLearner: true }),
+  ];
+  const { dataDir } = await openAgent({
+    member: { role: "leader", cluster: { clusterId: "c1", members } },
+    protection: { peer: "derived", client },
+  });
+  return `--data-dir=${dataDir}`;
+}
+
+test("credentials follows --name, --validity and --rekey, even while the discovery service is down", async () => {
+  const dir = createTemporaryFolder();
+  const read = () => new X509Certificate(readFileSync(join(dir, "cert.pem")));
+  await issue(dir, "--name=app", "--validity=3d");
+  const { subject, validToDate, serialNumber } = read();
+  expect(subject).toContain("CN=app");
+  expect((Number(validToDate) - Date.now()) / 86_400_000).toBeCloseTo(3, 1);
+  expect((await issue(dir)).code, "a renewal that forgets the name").not.toBe(0);
+  await issue(dir, "--name=app");
+  expect(read().serialNumber).toBe(serialNumber);
+  const { stderr } = await issue(dir, "--name=app", "--rekey");
+  expect(read().serialNumber).not.toBe(serialNumber);
+  expect(BigInt(`0x${/add (\w+) to QUORATE_REVOKED/.exec(stderr)?.[1]}`)).toBe(BigInt(`0x${serialNumber}`));
+});
+
+test("credentials prints its files and the voters' URLs that have TLS", async () => {
+  const dir = createTemporaryFolder();
+  const { stdout } = await issue(
+    dir,
+    "--format=json",
+    await openCluster("derived", "http://a:1", "https://a:2"),
+  );
+  expect(JSON.parse(stdout)).toEqual({
+    ETCDCTL_ENDPOINTS: "https://a:2",
+    ETCDCTL_CACERT: join(dir, "ca.pem"),
+    ETCDCTL_CERT: join(dir, "cert.pem"),
+    ETCDCTL_KEY: join(dir, "key.pem"),
+  });
+});
+
+test.for([
+  ["serves its clients in plain text", "http://a:1"],
+  ["has its own certificates", "https://a:1"],
+] as const)("credentials writes nothing if the cluster %s", async ([reason, url]) => {
+  const dir = createTemporaryFolder();
+  expect((await issue(dir, await openCluster("own-ca", url))).stderr).toContain(reason);
+  expect(readdirSync(dir)).toEqual([]);
+});
+
+test.for([
+  [64, 0],
+  [65, 2],
+] as const)("credentials with a name of %i characters exits with %i", async ([length, code]) => {
+  expect(await issue(createTemporaryFolder(), `--name=${"a".repeat(length)}`)).toMatchObject({ code });
+});
