@@ -53,24 +53,21 @@ test("with a TLS flag, ctl and doctor use plain endpoints only with --insecure-d
     lab.run(QUORATE, ["ctl", nameServer, ...PATIENT[3], ...flags, "put", "password", "secret"]);
   const srv = `--discovery-srv=${DOMAIN}`;
   const cacert = `--cacert=${authority.ca}`;
+  const byToken = [`--discovery=${token}`, `--discovery-cacert=${authority.ca}`];
 
   for (const flags of [
     [srv, cacert],
     [srv, `--cert=${cert}`, `--key=${key}`],
     [srv, "--insecure-transport=false"],
     [srv, "--insecure-discovery=false"],
-    [`--discovery=${token}`, cacert],
+    [...byToken, cacert],
   ]) {
     const { code, output } = await put(...flags);
     expect(output).toMatch(/Error: \S+ lists no endpoint with TLS\nhint: .*add --insecure-discovery=true/);
     expect(code).toBe(2);
   }
   expect(await etcdctl(lab, etcd, [impostor.clientUrl], "3", "get", "password")).toBe("");
-  for (const flags of [
-    [srv],
-    [srv, cacert, "--insecure-discovery=true"],
-    [`--discovery=${token}`, `--discovery-cacert=${authority.ca}`],
-  ])
+  for (const flags of [[srv], [srv, cacert, "--insecure-discovery=true"], byToken])
     expect(await put(...flags)).toMatchObject({ code: 0, output: "OK\n" });
 
   const doctor = [nameServer, cacert, DOMAIN];

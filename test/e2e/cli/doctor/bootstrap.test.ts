@@ -115,7 +115,8 @@ test("doctor diagnoses each stage and fault of a token bootstrap", async (contex
     ),
   ).toEqual({ token_full: containing("infra4 is not a member") });
 
-  await members.at(-1)?.program.stop("SIGKILL");
+  // On SIGTERM, a leader hands over first. Otherwise the others would lack a leader for the long election timeout.
+  await members.at(-1)?.program.stop("SIGTERM");
   expect(await examine(own("infra3", "10.0.1.12").map((word) => word.replace(":2380", ":2390")))).toEqual({
     peer_url_changed: containing("expects infra3 at http://10.0.1.12:2380"),
     member_unreachable: containing(""),
