@@ -1,20 +1,13 @@
 #!/bin/sh
 # Installs a minimal Debian, without Node, in .cache/debian. Tests boot it to run the documents' root commands.
 # Needs root and mmdebstrap, and uses the mirror that apt is configured with. Does nothing if everything is installed.
-# With --minimal, the system has only what the page "Install" needs.
 set -eu
 target=$(cd "$(dirname "$0")/.." && pwd)/.cache/debian
+[ ! -x "$target/usr/bin/etcd" ] || exit 0
 
-# The system, and the libraries of quorate's runtime.
-packages="systemd dbus iproute2 libatomic1 curl"
-if [ "${1-}" = --minimal ]; then
-  [ ! -d "$target" ] || exit 0
-else
-  [ ! -x "$target/usr/bin/etcd" ] || exit 0
-  # The programs that the other documents use.
-  packages="$packages bind9-dnsutils etcd-server etcd-client haproxy nginx prometheus prometheus-node-exporter
-    docker.io docker-cli docker-compose"
-fi
+# The system, the libraries of quorate's runtime, and the programs that the documents use.
+packages="systemd dbus iproute2 libatomic1 curl bind9-dnsutils etcd-server etcd-client haproxy nginx
+  prometheus prometheus-node-exporter docker.io docker-cli docker-compose"
 mirror=$(apt-get indextargets --format '$(RELEASE) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
   awk '$1 !~ /[-\/]/ && $2 == "main" { print $3; exit }')
 

@@ -10,7 +10,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
-import { equippedServers } from "#test/support/lab/server.ts";
+import { servers } from "#test/support/lab/server.ts";
 import { extractCommands } from "#test/support/lab/typed.ts";
 import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
@@ -20,7 +20,7 @@ const GUIDE = read("docs/cluster/production.md");
 /** The page on replacing the secret, without its hidden commands, which would start a cluster of their own. */
 const ROTATION = read("docs/cluster/replace-secret.md").replaceAll(/^<!--[^]*?-->/gm, "");
 const NEEDED = requireBoth(
-  requireBoth(equippedServers, seaweedfs),
+  requireBoth(servers, seaweedfs),
   requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
 );
 const WAIT = "   # repeat until ready";

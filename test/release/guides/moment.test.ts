@@ -10,13 +10,13 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
-import { equippedServers } from "#test/support/lab/server.ts";
+import { servers } from "#test/support/lab/server.ts";
 import { findSection, type Host, openDataCenter, type Terminal } from "./data-center.ts";
 import { nameTestBuilds } from "./type-on-server.ts";
 
 const PRODUCTION = readFileSync(join(import.meta.dirname, "../../../docs/cluster/production.md"), "utf8");
 const NEEDED = requireBoth(
-  requireBoth(equippedServers, seaweedfs),
+  requireBoth(servers, seaweedfs),
   requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
 );
 const WAIT = "   # repeat until ready";

@@ -10,7 +10,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { probeMachines } from "#test/support/lab/machine.ts";
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
-import { equippedServers } from "#test/support/lab/server.ts";
+import { servers } from "#test/support/lab/server.ts";
 import { findSection, openDataCenter, type Terminal } from "./data-center.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -18,7 +18,7 @@ const PREVIOUS = join(ROOT, ".cache/previous-release/release");
 const PRODUCTION = readFileSync(join(ROOT, "docs/cluster/production.md"), "utf8");
 const GUIDE = findSection(readFileSync(join(ROOT, "docs/cluster/upgrade.md"), "utf8"), "With a join URL");
 const NEEDED = requireBoth(
-  requireBoth(equippedServers, seaweedfs),
+  requireBoth(servers, seaweedfs),
   requireBoth(probeMachines(UNSHARE), findProgram("etcdctl")),
 );
 /** An etcd from 3.5.26 on. Debian's is older, so without this one, the test does not upgrade etcd. */

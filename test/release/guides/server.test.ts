@@ -1,10 +1,10 @@
 /** The sessions on a server, except for those of install.test.ts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { equippedServers } from "#test/support/lab/server.ts";
+import { servers } from "#test/support/lab/server.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
 import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
 
 const sessions = findSessions("server").filter(({ name }) => !name.startsWith(INSTALL_PAGE));
 const text = readFileSync(join(import.meta.dirname, "member-unit.md"), "utf8");
-typeOnServer([...sessions, { name: "member-unit.md", text }], equippedServers);
+typeOnServer([...sessions, { name: "member-unit.md", text }], servers);

@@ -50,15 +50,6 @@ function findCgroup(): Found<string> {
 /** This process's control group, if servers can boot under it. */
 export const servers = findCgroup();
 
-/**
- * Like `servers`, for tests that also need etcd, Docker and the documents' other programs, which
- * `fetch-debian.sh --minimal` leaves out.
- */
-export const equippedServers: Found<string> =
-  servers.type === "missing" || existsSync(join(DEBIAN, "usr/bin/etcd"))
-    ? servers
-    : { type: "missing", reason: "run scripts/fetch-debian.sh without --minimal" };
-
 export interface Server extends Place {
   /**
    * Reboots the server. End your own programs on it first, because the shutdown suspends their `nsenter` and then waits
