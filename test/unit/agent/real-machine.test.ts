@@ -87,6 +87,6 @@ test.for([
   ["--listen-client-http-urls=https://0.0.0.0:1", "ignores it for gRPC"],
 ] as const)("with `etcd %s`, the reason why --revoked has no effect is: %s", ([flags, reason]) => {
   const findGap = (line: string) => openWithDefaults(line).member.findRevocationGap(undefined)?.problem;
-  expect(findGap(`--revoked=a -- etcd ${flags}`)).toEqual(reason && expect.stringContaining(reason));
+  expect(findGap(`--revoked=a -- etcd ${flags}`) ?? "no gap").toContain(reason ?? "no gap");
   expect(findGap(`-- etcd ${flags}`)).toBeUndefined();
 });

@@ -86,7 +86,7 @@ test("a new token only inherits settings from its own cluster's report, and neve
     ["--endpoints=c2:1 --label=new", "new", undefined],
   ] as const) {
     const report = await readReport((await adopt(flags)).stdout);
-    expect([report?.label, report?.succeeds], flags).toEqual(expected);
+    expect([report?.label, report?.succeeds], `adopt ${flags}`).toEqual(expected);
   }
 });
 

@@ -55,6 +55,19 @@ test.for([
   expect(await plan(stored, target)).toEqual({ from: 10, revision, shortfall: undefined });
 });
 
+test.for([
+  [40, 10],
+  [41, 41],
+] as const)(
+  "with the next backup at revision %i, the continuous range begins at %i",
+  async ([next, first]) => {
+    const { stored } = await storeChain();
+    await stored.addPiece(await stored.addBackup(next), next + 1, 50);
+    const listed = await stored.pieces.addReach(await stored.backups.list(), {});
+    expect(findContinuousRange(listed)).toEqual({ from: getArrival(first), to: getArrival(50) });
+  },
+);
+
 test("revisions that have arrived together are split by their number, but never by time", async () => {
   const { stored, backup } = await storeChain();
   await stored.addPiece(

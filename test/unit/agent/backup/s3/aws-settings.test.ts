@@ -69,7 +69,7 @@ test.for([
   [{ AWS_PROFILE: "typo" }, /"virtuel"; expected auto, path or virtual/],
   [{ AWS_PROFILE: "dangling" }, /\[services absent\]/],
   [{ AWS_PROFILE: "private" }, /cannot read \/absent.pem \(ca_bundle in the profile private\): ENOENT/],
-  [{ AWS_CA_BUNDLE: "/dev/null" }, /AWS_CA_BUNDLE.*expected a PEM certificate/],
+  [{ AWS_PROFILE: "private", AWS_CA_BUNDLE: "/dev/null" }, /AWS_CA_BUNDLE.*expected a PEM certificate/],
   [{ AWS_CONFIG_FILE: "/dev/null/config" }, /cannot read \/dev\/null\/config \(AWS_CONFIG_FILE\)/],
 ] as const)("the AWS variables %j are rejected with their name and value", async ([variables, message]) => {
   await expect(read(variables)).rejects.toThrow(message);

@@ -284,6 +284,7 @@ test("the v2 key browser reads and changes keys, keeps TTLs, and enforces v2 aut
   const { get, post, node, url } = await serveUi({ mayWrite: true });
   expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "1" })).status).toBe(303);
   expect((await get("/ui/v2"))[2]).toContain('href="?folder=%2Fapp%2F"');
+  expect((await get("/ui/v2?from=/app/"))[2]).toContain('href="?folder=%2Fapp%2F"');
   expect((await get("/ui/v2?folder=/app/"))[2]).toContain('href="?key=%2Fapp%2Fone"');
   expect((await get("/ui/v2?key=/app/one")).slice(0, 2)).toEqual([200, "/app/one"]);
   expect((await post("/ui/v2", { key: "/app/one", revision: "0", value: "2" })).status).toBe(409);
