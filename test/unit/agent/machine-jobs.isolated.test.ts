@@ -1,4 +1,4 @@
-/** What a real machine's recoveries and backups ask of their jobs, which run in this process here. */
+/** A real machine passes its settings on to the jobs for recoveries and backups. */
 
 import { readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
