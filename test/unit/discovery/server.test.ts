@@ -87,6 +87,12 @@ test("--storage-limit and --memory-limit set the budgets, and an HTTP connection
   expect(await readMetric(url, 'quorate_memory_bytes{of="used"}')).toBeGreaterThan(0);
 });
 
+test("the console counts a wrong key among the rejected requests", async () => {
+  const { url } = await startService([]);
+  await expect(new DiscoveryClient(url, { key: "wrong-secret-0123456789" }).list()).rejects.toThrow("key");
+  expect(await readConsole(url)).toContain("Rejected requests</a> <b>1<");
+});
+
 test("the console checks the delegation of a public zone, and the other front ends of an etcd store", async () => {
   const { url } = await startService([...(await startStore()).flags, "--public=z.test"], {
     diagnoseZone: (zone) => Promise.resolve({ seen: `diagnosed ${JSON.stringify(zone)}`, findings: [] }),
