@@ -4,7 +4,8 @@ import { getErrorCode, type Problem } from "../errors.ts";
 
 /** The codes are prefixes, because SQLite extends them: `SQLITE_IOERR_FSYNC`. */
 const FAILURES = [
-  ["diskFull", ["SQLITE_FULL", "ENOSPC"], "the disk is full", "free space"],
+  // SQLite reports an I/O error if the `-shm` file is the first that cannot grow (https://sqlite.org/rescode.html#ioerr_shmsize).
+  ["diskFull", ["SQLITE_FULL", "SQLITE_IOERR_SHMSIZE", "ENOSPC"], "the disk is full", "free space"],
   ["diskFull", ["EDQUOT"], "the disk quota is used up", "raise it or free space"],
   ["readOnly", ["SQLITE_READONLY"], "it cannot be written", "make the file and its folder writable"],
   ["readOnly", ["EROFS"], "its file system is mounted read-only", "mount it writable"],
