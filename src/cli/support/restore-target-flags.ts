@@ -4,8 +4,14 @@ import { UsageError } from "#lib/errors.ts";
 import { duration, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printNote } from "./command.ts";
 
-/** RFC 3339 §5.6, with optional seconds. The zone is required, because a guess could be hours off. */
-const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
+/**
+ * RFC 3339 §5.6, with optional seconds, and with the zones that `date`, journalctl and Go print. The zone is required,
+ * because a guess could be hours off.
+ */
+const TIME =
+  /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?(?: [A-Z]+)?)$/;
+/** A unit that is spelled out. Its first letter is its short form. */
+const UNIT_WORD = / *(sec|second|min|minute|hour|day)s?\b */g;
 /** A time that is less far ahead may come from a machine whose clock differs a little from ours. */
 const CLOCK_TOLERANCE_MS = 60_000;
 
@@ -38,9 +44,9 @@ export function parseTarget(flag: string, given: string, revision: number): Rest
   return { time };
 }
 
-/** Parses a time such as `10m ago`, and rounds it down to a second. Returns undefined for anything else. */
+/** Parses a time such as `10m ago` or `10 minutes ago`, and rounds it down to a second. Returns undefined for anything else. */
 function parseAge(given: string): number | undefined {
-  const [, age] = /^(\S+) +ago$/.exec(given) ?? [];
+  const age = /^(.*\S) +ago$/.exec(given)?.[1]?.replaceAll(UNIT_WORD, (_, unit: string) => unit.charAt(0));
   try {
     return age === undefined ? undefined : Math.floor((Date.now() - AGE.parse(age)) / 1000) * 1000;
   } catch {
@@ -49,8 +55,8 @@ function parseAge(given: string): number | undefined {
 }
 
 function parseTime(flag: string, given: string): number {
-  const day = TIME.exec(given)?.[1];
-  const time = Date.parse(given.replace(" ", "T"));
+  const [, day, clock, offsetHours = "+00", offsetMinutes = "00"] = TIME.exec(given) ?? [];
+  const time = Date.parse(`${day}T${clock}${offsetHours}:${offsetMinutes}`);
   // Check the day, because Date would silently turn 30 February into a day in March.
   if (day !== undefined && time >= 0 && new Date(day).toISOString().startsWith(day)) return time;
   throw new UsageError(given === "" ? `${flag} is missing` : `invalid ${flag} ${JSON.stringify(given)}`, {
