@@ -4,3 +4,11 @@
 export function truncate(text: string, lengthMax: number): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax).toWellFormed()}…`;
 }
+
+/** Like `truncate`, but keeps the start and the end of the text. */
+export function truncateMiddle(text: string, lengthMax: number): string {
+  const half = Math.ceil(lengthMax / 2);
+  return text.length <= lengthMax
+    ? text
+    : truncate(text, lengthMax - half) + text.slice(-half).toWellFormed();
+}

@@ -7,7 +7,7 @@ import { writeFileDurably } from "#lib/files/write-file.ts";
 import { isRclone, isRemote } from "#lib/flags/backup-flags.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { truncate } from "#lib/truncate.ts";
+import { truncateMiddle } from "#lib/truncate.ts";
 import { type BackupInfo, compareNewestFirst } from "../rules/backups/backup-info.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";
 import type { PrunedBackups } from "../rules/backups/pieces.ts";
@@ -203,7 +203,8 @@ export class BackupStore {
 /** Explains the failure of a destination, whose own words may be hostile. */
 export function toBackupError(action: string, location: string, cause: unknown): BackupError {
   const { problem, advice } = toProblem(cause);
-  const reason = toPrintable(truncate(problem || getErrorCode(cause), CAUSE_LENGTH_MAX));
+  // Go programs such as rclone put the reason last, after paths of any length.
+  const reason = toPrintable(truncateMiddle(problem || getErrorCode(cause), CAUSE_LENGTH_MAX));
   return new BackupError(action, `${location}: ${reason}`, { advice });
 }
 

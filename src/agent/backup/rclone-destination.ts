@@ -17,6 +17,8 @@ const FILE_BYTES_MAX = 2 ** 40;
 const LARGE_FILE_TIMEOUT_MS = 900_000;
 /** Ends the name of a file while it is being uploaded. */
 const UNFINISHED = ".partial";
+/** A temporary name only has this much of the final one, because a `crypt` remote allows no more than 143 characters. */
+const STEM_LENGTH = 48;
 /** Selects the unfinished backups of killed processes. Their time may be that of the upload's start. */
 const ABANDONED = ["--max-depth=1", "--min-age=24h", `--include=/{cluster,discovery}-*${UNFINISHED}`];
 
@@ -116,7 +118,8 @@ export class RcloneDestination implements Destination {
   }
 
   async #putAndRename(name: string, input: AsyncIterable<Uint8Array>): Promise<void> {
-    const temporary = `${name}.${randomBytes(4).toString("hex")}${UNFINISHED}`;
+    const stem = name.slice(0, name.lastIndexOf("/") + 1 + STEM_LENGTH);
+    const temporary = `${stem}.${randomBytes(4).toString("hex")}${UNFINISHED}`;
     const timeoutMs = LARGE_FILE_TIMEOUT_MS;
     try {
       await this.#rclone.run(["rcat", this.#root + temporary], { input, timeoutMs });

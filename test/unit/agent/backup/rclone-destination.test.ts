@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openDestination } from "#agent/backup/backup-store.ts";
+import { openDestination, toBackupError } from "#agent/backup/backup-store.ts";
 import { Rclone } from "#agent/backup/rclone.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { BACKUP_FLAGS, isRemote } from "#lib/flags/backup-flags.ts";
@@ -90,4 +90,19 @@ test("an rclone that hangs is killed", async () => {
 test("an upload fails if rclone exits without reading all of it, whatever its exit code", async () => {
   const input = Readable.from([Buffer.alloc(8_000_000), Buffer.alloc(8_000_000)]);
   await expect(fakeRclone("exit 0").run(["rcat"], { input })).rejects.toThrow("exit code 0");
+});
+
+test("a name that a crypt remote just accepts gets a temporary name that it accepts too", async () => {
+  fakeRclone(
+    `case $1 in backend) echo {} ;; rcat) cat > /dev/null; [ $(basename "$2" | wc -c) -le 144 ] ;; esac`,
+  );
+  const destination = await openDestination("rclone:crypt:backups");
+  await expect(destination.put("cluster-".padEnd(143, "x"), [Buffer.of(1)])).resolves.toBeUndefined();
+});
+
+test("a long error keeps the reason at its end", () => {
+  const cause = new Error(`rclone rcat: open /${"x".repeat(900)}: file name too long`);
+  expect(toBackupError("store a backup", "here", cause).reason).toMatch(
+    /^here: rclone rcat: .{0,300} too long$/,
+  );
 });
