@@ -1,5 +1,5 @@
 /** Finds the agent on the machine where an operator's command runs. */
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, statSync } from "node:fs";
 import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
 import { readJoinUrl } from "#client/signed/join-url.ts";
 import {
@@ -12,6 +12,9 @@ import {
 import { checkLinks, type Owner, pinFileAsUser } from "#lib/files/foreign-files.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { getSocketPath, type PortRecord, readOwnedPortRecord } from "./port-record.ts";
+
+/** Far more than a CA bundle or a revocation list needs. */
+const TLS_FILE_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface LocalAgent {
   readonly dataDir: string;
@@ -50,19 +53,22 @@ export function findLocalAgent(key: TokenKey, dataDir = "", mayBeStopped = false
 }
 
 /**
- * Returns the path from which to load a TLS key that the local agent's record names. The member's user writes that
- * record, and must not make root log in somewhere with a key that only root can read.
+ * Returns the path from which to load a TLS file that the local agent's record names. The member's user writes that
+ * record, and must not make root log in somewhere with a key that only root can read, or wait for a pipe.
  * @param flags The flags with which the operator can name the files instead.
  * @throws EnvironmentError key_unreadable
  */
-export function openRecordedKey(local: LocalAgent | undefined, path: string, flags: string): string {
+export function openRecordedFile(local: LocalAgent | undefined, path: string, flags: string): string {
   if (local?.owner === undefined || path === "") return path;
   try {
-    return pinFileAsUser(path, local.owner);
+    const pinned = pinFileAsUser(path, local.owner);
+    const stats = statSync(pinned);
+    if (stats.isFile() && stats.size <= TLS_FILE_BYTES_MAX) return pinned;
+    throw new Error(`${path} is not a regular file of at most ${TLS_FILE_BYTES_MAX} bytes`);
   } catch (cause) {
     throw new EnvironmentError(
       "key_unreadable",
-      `the agent in ${local.dataDir} names a key that its user cannot read: ${getErrorMessage(cause)}`,
+      `the agent in ${local.dataDir} names a TLS file that its user cannot read: ${getErrorMessage(cause)}`,
       { advice: `set ${flags} to the files that this command should use`, cause },
     );
   }

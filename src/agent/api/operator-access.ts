@@ -14,7 +14,7 @@ import {
 } from "../member/cluster-access.ts";
 import { isSecure } from "../rules/contact.ts";
 import { AgentClient } from "./agent-client.ts";
-import { findLocalAgent, type LocalAgent, openRecordedKey } from "./local-agent.ts";
+import { findLocalAgent, type LocalAgent, openRecordedFile } from "./local-agent.ts";
 import type { PortRecord } from "./port-record.ts";
 import { type CallerTls, openOperatorTls, type PeerFiles } from "./port-tls.ts";
 
@@ -47,10 +47,8 @@ export async function openAgentAccess(
   const files = choosePeerFiles(values, local?.record);
   let tls: Promise<CallerTls> | undefined;
   const loadTls = async (): Promise<CallerTls> => {
-    const isRecorded = values.peerKey === "" && files?.keyFile === local?.record?.peerFiles?.keyFile;
-    if (files === undefined || !isRecorded) return openOperatorTls(files, key, silentLogger);
-    const keyFile = openRecordedKey(local, files.keyFile, "--peer-cacert, --peer-cert and --peer-key");
-    return openOperatorTls({ ...files, keyFile }, key, silentLogger);
+    const pinned = files && pinPeerFiles(files, values, local);
+    return openOperatorTls(pinned, key, silentLogger);
   };
   const openTls = (): Promise<CallerTls> => (tls ??= loadTls());
   // With a local agent, load the files now only if flags name them. The member's own files may be what is broken, and
@@ -62,6 +60,21 @@ export async function openAgentAccess(
     addresses: local?.socketPath === undefined ? machine : [local.socketPath, ...machine],
     local,
     openTls,
+  };
+}
+
+/** Opens the files that come from the local agent's record. Those that the operator has named need no check. */
+function pinPeerFiles(files: PeerFiles, values: PeerTlsValues, local: LocalAgent | undefined): PeerFiles {
+  const recorded = Object.values(local?.record?.peerFiles ?? {});
+  const pin = (path: string, flag = ""): string =>
+    flag === "" && recorded.includes(path)
+      ? openRecordedFile(local, path, "--peer-cacert, --peer-cert and --peer-key")
+      : path;
+  return {
+    keyFile: pin(files.keyFile, values.peerKey),
+    certFile: pin(files.certFile, values.peerCert),
+    caFile: files.caFile && pin(files.caFile, values.peerCacert),
+    crlFile: files.crlFile && pin(files.crlFile),
   };
 }
 
@@ -105,13 +118,16 @@ export async function openMemberAccess(
   local = findLocalAgent(key),
 ): Promise<MemberAccess> {
   const recorded = hasTlsSettings(credentials) ? undefined : local?.record?.clientFiles;
+  const pin = (path: string): string => openRecordedFile(local, path, "--cacert, --cert and --key");
   const chosen =
     recorded === undefined
       ? credentials
       : {
           ...credentials,
           ...recorded,
-          key: openRecordedKey(local, recorded.key, "--cacert, --cert and --key"),
+          key: pin(recorded.key),
+          cert: pin(recorded.cert),
+          cacert: pin(recorded.cacert),
         };
   if (hasTlsSettings(chosen)) return { ...openOperatorAccess(chosen), isDerived: false };
   const { user } = openClientAccess(chosen);

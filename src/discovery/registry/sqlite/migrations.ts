@@ -61,11 +61,30 @@ export function checkRegistryFormat(db: Database.Database, path: string): void {
     );
   if (empty) return;
   if (version < OLDEST_FORMAT) rejectOlderFormat(path, version);
+  checkOnlyTables(db, path);
   const olderToken = db
     .prepare<[], Token>("SELECT token FROM clusters WHERE is_token_label = 1 AND gone_at IS NULL")
     .pluck()
     .get();
   if (olderToken !== undefined) rejectOlderToken(path, olderToken);
+}
+
+/**
+ * Rejects views, triggers and virtual tables. A registry has none, and with them a crafted file could make any query run
+ * forever. SQLite goes by an object's SQL, so its `type` proves nothing.
+ * @throws EnvironmentError registry_foreign
+ */
+export function checkOnlyTables(db: Database.Database, path: string): void {
+  const statements = db.prepare("SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL").pluck().all();
+  if (statements.every((sql) => /^CREATE (?:TABLE|INDEX|UNIQUE INDEX) /.test(String(sql)))) return;
+  throw new EnvironmentError(
+    "registry_foreign",
+    `registry ${path}: it has a view, a trigger or a virtual table, which quorate never creates`,
+    {
+      advice:
+        "drop it if you have added it yourself; otherwise do not trust this file, and use another backup",
+    },
+  );
 }
 
 /** Brings a file that has passed `checkRegistryFormat` to the newest format, in one transaction. */

@@ -8,7 +8,7 @@ import Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import { readForeignPkiFile } from "#wire/pki/reloading.ts";
-import { checkRegistryFormat } from "./migrations.ts";
+import { checkOnlyTables, checkRegistryFormat } from "./migrations.ts";
 import { withRegistryErrors } from "./sqlite-errors.ts";
 
 export interface ServiceFile {
@@ -50,6 +50,7 @@ export function readPackedFiles(file: string): ServiceFile[] {
   if (!isBackup(file)) return [];
   return useDatabase(file, (db) => {
     if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'service_files'").get() === undefined) return [];
+    checkOnlyTables(db, file);
     const rows = db.prepare<[], ServiceFile>("SELECT path, content FROM service_files ORDER BY path").all();
     return rows.filter(({ path }) => isServiceFile(path));
   });

@@ -171,3 +171,21 @@ test.for(["--to", "--backup-from"])("registry backup %s needs a secret for a buc
     "must be encrypted",
   );
 });
+
+const ENDLESS =
+  "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) AS path, 1 AS content FROM n";
+
+test.for([
+  ["view", `CREATE VIEW service_files AS ${ENDLESS}`],
+  ["trigger", `CREATE TRIGGER spin AFTER UPDATE ON registry BEGIN ${ENDLESS}; END`],
+])("a copy rejects a file with an endless %s", async ([, sql]) => {
+  const { backup } = await backUp();
+  new Database(backup).exec(`DROP TABLE service_files; ${sql}`).close();
+  const { stderr } = await runHere([
+    "registry",
+    "copy",
+    `--from=${backup}`,
+    `--to=${createTemporaryFolder()}`,
+  ]);
+  expect(stderr).toContain("it has a view, a trigger or a virtual table");
+});

@@ -1,4 +1,5 @@
 /** Root's commands in a folder that belongs to a weaker user. The tests change this process's user for a moment. */
+import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -159,7 +160,7 @@ describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root 
     // Root's group must not count either.
     chmodSync(secrets, 0o755);
     chmodSync(keyFile, 0o640);
-    for (const use of uses) await expect(use()).rejects.toThrow("names a key that its user cannot read");
+    for (const use of uses) await expect(use()).rejects.toThrow("names a TLS file that its user cannot read");
     const named = await openAgentAccess(KEY, { ...noFlags, peerCert: certFile, peerKey: keyFile });
     await expect(named.openTls()).resolves.toBeDefined();
     chownSync(keyFile, 0, USER);
@@ -167,3 +168,23 @@ describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root 
     expect([process.geteuid?.(), process.getegid?.()]).toEqual([0, process.getgid?.()]);
   });
 });
+
+test.for(["cacert", "cert", "key"])(
+  "a pipe that the agent's record names as its %s is not read",
+  async (field) => {
+    const dataDir = createTemporaryFolder();
+    const pipe = join(dataDir, "pipe");
+    execFileSync("mkfifo", [pipe]);
+    const file = import.meta.filename;
+    const clientFiles = { cacert: file, cert: file, key: file, insecureSkipTlsVerify: false, [field]: pipe };
+    const peerFiles = { caFile: clientFiles.cacert, certFile: clientFiles.cert, keyFile: clientFiles.key };
+    mkdirSync(join(dataDir, "agent"));
+    await writePortRecord(dataDir, { token: KEY.token, clientFiles, peerFiles });
+    const values = { peerCacert: "", peerCert: "", peerKey: "", dataDir, allowsStoppedAgent: true };
+    const { openTls, local } = await openAgentAccess(KEY, values);
+    await expect(openTls()).rejects.toThrow("pipe is not a regular file");
+    await expect(openMemberAccess(KEY, readEtcdctlCredentials({}), local)).rejects.toThrow(
+      "pipe is not a regular file",
+    );
+  },
+);
