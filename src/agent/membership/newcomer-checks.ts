@@ -8,7 +8,8 @@ import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
 import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
-import type { DataStatus } from "../rules/machine-status.ts";
+import { checkRevoked } from "../rules/health/compare-settings.ts";
+import type { DataStatus, MachineStatus } from "../rules/machine-status.ts";
 import { listVoters, sharesUrl } from "../rules/members.ts";
 import { checkStoredVersion, checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinDecision } from "../rules/membership/decide-join.ts";
@@ -18,6 +19,9 @@ import { checkReachable } from "./call-back.ts";
 
 /** A check that is older than this is repeated before a change, or after another failed survey. */
 const VALID_MS = 30_000;
+
+/** The settings are empty if the voter's agent has not answered. */
+type Voter = MemberProtection & Pick<MachineStatus, "settings">;
 
 /** Its methods throw RefusedError, or EnvironmentError if waiting may help. */
 export class NewcomerChecks {
@@ -75,7 +79,9 @@ export class NewcomerChecks {
     checkNoProxy(machine, members);
     // Only query the members that responded to the survey. Another machine may have taken over a silent member's
     // address.
-    checkProtection(machine.protection, await this.#queryVoters(members, ({ id }) => answering.has(id)));
+    const voters = await this.#queryVoters(members, ({ id }) => answering.has(id));
+    checkProtection(machine.protection, voters);
+    checkRevoked(machine, voters);
   }
 
   /**
@@ -83,7 +89,10 @@ export class NewcomerChecks {
    * access.
    */
   async checkProxy(members: readonly ReportedMember[]): Promise<void> {
-    checkProtection(this.#context.machine.protection, await this.#queryVoters(members), ["client"]);
+    const { machine } = this.#context;
+    const voters = await this.#queryVoters(members);
+    checkProtection(machine.protection, voters, ["client"]);
+    checkRevoked(machine, voters);
   }
 
   /**
@@ -107,17 +116,17 @@ export class NewcomerChecks {
   async #queryVoters(
     members: readonly ReportedMember[],
     mayQuery: (member: ReportedMember) => boolean = () => true,
-  ): Promise<readonly MemberProtection[]> {
-    const queryProtection = async (
-      member: ReportedMember,
-    ): Promise<Pick<MemberProtection, "protection" | "isObserved">> => {
-      const protection = (await this.#context.askAgent(member))?.protection;
-      if (protection !== undefined) return { protection };
+  ): Promise<readonly Voter[]> {
+    const queryProtection = async (member: ReportedMember): Promise<Partial<Voter>> => {
+      const status = await this.#context.askAgent(member);
+      if (status?.protection !== undefined)
+        return { protection: status.protection, settings: status.settings };
       return { protection: await this.#network.observeProtection(member), isObserved: true };
     };
     const voters = await Promise.all(
       listVoters(members).map(async (member) => ({
         name: member.name || member.peerUrls.join(","),
+        settings: {},
         ...(mayQuery(member) && (await queryProtection(member))),
         plainSides: SIDES.filter((side) => listRemoteUrls(member[`${side}Urls`]).some(isPlainUrl)),
       })),

@@ -1,9 +1,11 @@
 /** Finds the settings and versions that should be equal on all machines, but are not. Pure. */
 
+import { EnvironmentError } from "#lib/errors.ts";
 import { createFinding, describeMachines, type Finding, findCauses } from "#wire/health/finding.ts";
 import type { MachineStatus } from "../machine-status.ts";
 
 type Machine = Pick<MachineStatus, "name" | "data" | "member" | "programVersion" | "settings" | "version">;
+type Configured = Pick<MachineStatus, "settings">;
 
 const REVOKED = "--revoked";
 const DEFAULT = "the default";
@@ -64,11 +66,8 @@ function compareSetting(name: string, machines: readonly Machine[]): readonly Fi
 
 /** One machine that accepts a revoked certificate is enough to make the revocation useless. */
 function compareRevoked(machines: readonly Machine[]): readonly Finding[] {
-  const listSerials = ({ settings }: Machine): readonly string[] => settings[REVOKED]?.split(",") ?? [];
-  const revoked = [...new Set(machines.flatMap(listSerials))];
   return findCauses(machines, (machine) => {
-    const own = new Set(listSerials(machine));
-    const missing = revoked.filter((serial) => !own.has(serial));
+    const missing = listMissingSerials(machine, machines);
     if (missing.length === 0) return undefined;
     return {
       code: "revoked_differs",
@@ -77,4 +76,28 @@ function compareRevoked(machines: readonly Machine[]): readonly Finding[] {
         "add them to QUORATE_REVOKED there and in the template for new machines, and run `quorate restart`",
     };
   });
+}
+
+/**
+ * Checks that a newcomer rejects every certificate that a voter has revoked. The newcomer waits instead of exiting, so
+ * that `quorate restart` can still give it new settings.
+ * @throws EnvironmentError less_protection
+ */
+export function checkRevoked(newcomer: Configured, voters: readonly Configured[]): void {
+  const missing = listMissingSerials(newcomer, voters);
+  if (missing.length === 0) return;
+  throw new EnvironmentError(
+    "less_protection",
+    `this machine would accept certificates that the cluster has revoked: ${missing.join(",")}`,
+    {
+      advice:
+        "add them to QUORATE_REVOKED on this machine and in the template for new ones, and restart its agent",
+    },
+  );
+}
+
+function listMissingSerials(machine: Configured, others: readonly Configured[]): readonly string[] {
+  const listSerials = ({ settings }: Configured): readonly string[] => settings[REVOKED]?.split(",") ?? [];
+  const own = new Set(listSerials(machine));
+  return [...new Set(others.flatMap(listSerials))].filter((serial) => !own.has(serial));
 }

@@ -6,6 +6,7 @@ import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { checkProtection, findWeakness } from "#wire/signed/check-protection.ts";
 import { SIDES } from "#wire/signed/protection.ts";
+import { checkRevoked } from "../health/compare-settings.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { checkVersion, type ProgramVersion, parseMinor } from "../membership/check-version.ts";
 import { checkQuota } from "../space.ts";
@@ -33,6 +34,8 @@ export function findWeakStart(
   machines: readonly AnsweringMachine[],
 ): Problem | undefined {
   const { name, protection, data } = first;
+  const unrevoked = data === undefined ? catchProblem(() => checkRevoked(first, machines)) : undefined;
+  if (unrevoked !== undefined) return unrevoked;
   if (protection === undefined || protection.allowsLess) return undefined;
   const others = machines.filter((other) => data === undefined || findProtectionProblem(other, first));
   const [weakness] = SIDES.flatMap((side) => findWeakness(name, protection, others, side) ?? []);
@@ -68,6 +71,7 @@ function findObstacle(
     obstacle ??
     findVersionProblem(machine, first) ??
     findProtectionProblem(machine, first) ??
+    catchProblem(() => checkRevoked(machine, [first])) ??
     catchProblem(() => checkQuota(quotaBytes, [voter]))
   );
 }

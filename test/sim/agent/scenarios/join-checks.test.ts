@@ -167,3 +167,37 @@ test(
     { isSpare: false },
   ),
 );
+
+describe("a machine that would accept a revoked certificate", () => {
+  const REVOKED = { "--revoked": "aa,bb" };
+
+  test(
+    "replaces nobody until it has all the serial numbers",
+    scenario(async ({ world, m3, lose, wait, operator }, first) => {
+      for (const host of world.hosts) host.settings = REVOKED;
+      await operator.restart();
+      await lose(m3);
+      const { members } = first.committed;
+      const outdated = Object.assign(world.addHost(), { settings: { "--revoked": "aa" } }).powerOn();
+      await wait(60);
+      expect(first.committed.members).toEqual(members);
+      expect(await readReason(outdated)).toMatch(/has revoked: bb; add them to QUORATE_REVOKED/);
+      outdated.settings = REVOKED;
+      outdated.powerOff().powerOn();
+    }),
+  );
+
+  test(
+    "stops a recovery that needs it",
+    scenario(async ({ world, m1, m2, m3, lose, wait, fail, succeed }) => {
+      Object.assign(m1.powerOff(), { settings: REVOKED }).powerOn();
+      await lose(m2, m3);
+      const outdated = [world.addHost().powerOn(), world.addHost().powerOn()];
+      await wait(20);
+      expect((await fail({ gone: ["m2", "m3"] })).message).toContain("has revoked: aa,bb");
+      for (const host of outdated) Object.assign(host.powerOff(), { settings: REVOKED }).powerOn();
+      await wait(20);
+      await succeed({ gone: ["m2", "m3"] });
+    }),
+  );
+});
