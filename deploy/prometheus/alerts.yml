@@ -78,6 +78,13 @@ groups:
         annotations:
           summary: "the member on {{ $labels.instance }} has failed, is stuck or is cut off: follow the advice of quorate status"
 
+      - alert: ClusterMemberCrashing
+        # The agent starts the member again at once, so it looks healthy at most scrapes.
+        expr: increase(quorate_agent_member_crashes_total[10m]) >= 3
+        labels: { severity: ticket }
+        annotations:
+          summary: "the member of {{ $labels.instance }} keeps crashing: see the log of quorate join there"
+
       - alert: ClusterVacancy
         expr: max by (job) (quorate_agent_wanted_voters) - max by (job) (quorate_agent_voters) > 0
         for: 15m

@@ -275,7 +275,7 @@ export class LocalMachine implements AgentContext {
     const process = this.#process;
     const status = await process?.readStatus();
     if (status === undefined || process !== this.#process) return;
-    if (isServing(status)) this.failures.clear();
+    if (isServing(status)) this.failures.noteServing();
     const stored = this.#identify();
     const members = status.cluster?.members.map((member) => this.addresses.withPort(member)) ?? [];
     this.#member = {
@@ -324,9 +324,11 @@ export class LocalMachine implements AgentContext {
       instance,
       run: this.run,
       exitsToRestart: policy.exitsToRestart,
+      rejoins: policy.rejoin,
       settings: this.machine.settings,
       activity: this.restart === undefined ? this.activity : { type: "stopping" },
       failure: this.failures.current,
+      crashes: this.failures.crashes,
       warnings: this.#warnings,
       protection: this.machine.protection,
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },

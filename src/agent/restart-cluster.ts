@@ -17,11 +17,13 @@ import { type ClusterStatus, toClusterStatus } from "./rules/health/cluster-stat
 import { compareSettings, describeChanges } from "./rules/health/compare-settings.ts";
 import type { AnsweringMachine } from "./rules/machine-survey.ts";
 import {
+  AWAIT_VOTER,
   classifyMachine,
   findAbsence,
   findAgain,
   findRestartFailure,
   hasName,
+  isAwaitingVoter,
   needsTurn,
   planRestart,
   type RestartRequest,
@@ -127,11 +129,12 @@ class RollingRestart {
       if (clock.now() < untilMs) continue;
       const waited = `after ${formatDuration(timeoutMs)}`;
       if (obstacle === undefined) throw this.#stop({ problem: `${now.name} has not stopped ${waited}` });
+      const advice = isAwaitingVoter(view)
+        ? AWAIT_VOTER
+        : `see \`quorate status\`; if the cluster may lose its quorum for a moment, run \`quorate restart --force --name ${quoteForShell(now.name)}\``;
       throw this.#stop({
         problem: `it is still not the turn of ${now.name} ${waited}: ${obstacle}`,
-        advice: this.#request.force
-          ? undefined
-          : `see \`quorate status\`; if the cluster may lose its quorum for a moment, run \`quorate restart --force --name ${quoteForShell(now.name)}\``,
+        advice: this.#request.force ? undefined : advice,
       });
     }
   }

@@ -19,7 +19,8 @@ const ALARM_TYPES = ["NOSPACE", "CORRUPT"];
  */
 export function formatMetrics(machine: MachineStatus | undefined, stop: Readiness): Promise<string> {
   const registry = new Registry();
-  const gauges = new Gauges(registry);
+  const metrics = new Metrics(registry, "quorate_agent_");
+  const gauges = new Gauges(metrics);
   const isServing = machine !== undefined && assessServing(machine).isReady;
   gauges.addLabelled("build_info", "The version of quorate that the agent runs.", "version", [[VERSION, 1]]);
   gauges.addLabelled("activity", "What the agent is doing.", "activity", [
@@ -27,6 +28,11 @@ export function formatMetrics(machine: MachineStatus | undefined, stop: Readines
   ]);
   gauges.add("ready", "1 if /readyz says that this machine serves clients.", isServing);
   gauges.add("safe_to_stop", "1 if /safe-to-stop says that one more machine may stop.", stop.isReady);
+  metrics.computedCounter(
+    "member_crashes_total",
+    "Unexpected exits of a member that had served.",
+    () => machine?.crashes?.count ?? 0,
+  );
   if (machine !== undefined) {
     addCluster(gauges, machine);
     addMachine(gauges, machine);
@@ -132,8 +138,8 @@ function addBackups(gauges: Gauges, machine: MachineStatus): void {
 class Gauges {
   readonly #metrics: Metrics;
 
-  constructor(registry: Registry) {
-    this.#metrics = new Metrics(registry, "quorate_agent_");
+  constructor(metrics: Metrics) {
+    this.#metrics = metrics;
   }
 
   add(name: string, help: string, value: number | boolean | undefined): void {

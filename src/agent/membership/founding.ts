@@ -364,7 +364,7 @@ function checkDistinct(self: Registrant, other: Registrant): void {
     });
   if (sharesUrl(other, self))
     throw new RefusedError("duplicate_url", `duplicate url: ${founder}`, {
-      advice: `give this machine another address, or first restart ${other.name} if it has moved; ${ifSame}`,
+      advice: `give this machine another address with --address, which behind NAT must be the one that the others dial, or first restart ${other.name} if it has moved; ${ifSame}`,
     });
 }
 

@@ -89,7 +89,7 @@ export function adviseUpgrade(machines: readonly MachineStatus[]): string | unde
   if (oldest === 5)
     return versions.some((version) => findFixedRelease(version, { 5: SAFE_PATCH_OF_35 }))
       ? `Every member needs etcd 3.5.${SAFE_PATCH_OF_35} or later before 3.6.`
-      : "etcd 3.6 is safe next, unless you use the v2 API.";
+      : "Before etcd 3.6, delete all v2 keys, even unused ones (see `quorate docs cluster/upgrade the-v2-api`).";
   if (oldest !== 6) return undefined;
   return machines.some(lacksSnapshot)
     ? "Run `quorate restart` once more before you install etcd 3.7."

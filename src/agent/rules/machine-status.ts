@@ -28,10 +28,13 @@ export interface MachineStatus extends Contact {
   readonly run: string;
   /** Whether `quorate restart` ends the agent, and not only its member. */
   readonly exitsToRestart: boolean;
+  /** Whether the machine has `--rejoin`. */
+  readonly rejoins?: boolean | undefined;
   /** The settings that should be equal on all machines, by flag, without those that have their default. No secrets. */
   readonly settings: Readonly<Record<string, string>>;
   readonly activity: MachineActivity;
   readonly failure?: MemberFailure | undefined;
+  readonly crashes?: MemberCrashes | undefined;
   /** The problems in spite of which the member was last started. */
   readonly warnings?: readonly StartWarning[] | undefined;
   /** The protection according to the member's settings, whether or not the member runs. */
@@ -126,6 +129,14 @@ export interface MemberFailure extends Problem {
   readonly attempts: number;
   /** How long ago the first of these starts failed, by that machine's monotonic clock. */
   readonly forMs: number;
+}
+
+/** The unexpected exits of a member that had served. Unlike a failure, they are not forgotten when it serves again. */
+export interface MemberCrashes {
+  /** Since the agent's start. */
+  readonly count: number;
+  /** Whether the recent ones reach the limit in `CRASHES`. */
+  readonly areFrequent: boolean;
 }
 
 /** A part of the agent that is failing, even though the member may be running. */

@@ -1,5 +1,5 @@
 /**
- * Counts a member's failed starts, finds the line of its output that explains the last one, and chooses the pause
+ * Counts a member's failed starts and crashes, finds the line of its output that explains the last one, and chooses the pause
  * before the next. Pure.
  */
 import type { Problem } from "#lib/errors.ts";
@@ -10,7 +10,8 @@ import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
 import { DISK_FULL } from "#wire/health/check-availability.ts";
 import { RESTART_MACHINE } from "#wire/health/finding.ts";
-import type { MemberExit, MemberFailure } from "./machine-status.ts";
+import { CRASHES } from "#wire/health/thresholds.ts";
+import type { MemberCrashes, MemberExit, MemberFailure } from "./machine-status.ts";
 import { PATCH_FIRST } from "./membership/check-version.ts";
 
 /** The first restart comes at once. The limit is low, because a repaired cluster stays down for the rest of the pause. */
@@ -38,6 +39,10 @@ export class MemberFailures {
   readonly #now: () => number;
   #last: (Omit<MemberFailure, "forMs"> & { readonly sinceMs: number }) | undefined;
   #unstableRuns = 0;
+  #hasServed = false;
+  #crashCount = 0;
+  /** The times of the last few crashes. */
+  #crashedAtMs: readonly number[] = [];
 
   /** @param now Monotonic milliseconds. */
   constructor(now: () => number) {
@@ -50,8 +55,18 @@ export class MemberFailures {
     return { ...failure, forMs: Math.round(this.#now() - sinceMs) };
   }
 
+  get crashes(): MemberCrashes {
+    const recent = this.#crashedAtMs.filter((atMs) => this.#now() - atMs < CRASHES.minutes * 60_000);
+    return { count: this.#crashCount, areFrequent: recent.length >= CRASHES.min };
+  }
+
   /** Records a failure, and returns how many milliseconds to pause before the next start. */
   record({ problem, advice, exitCode, ranMs = 0 }: FailedStart): number {
+    if (this.#hasServed && exitCode !== undefined) {
+      this.#crashCount += 1;
+      this.#crashedAtMs = [...this.#crashedAtMs, this.#now()].slice(-CRASHES.min);
+    }
+    this.#hasServed = false;
     const { attempts = 0, sinceMs = this.#now() } = this.#last ?? {};
     const cure = advice ?? ADVICE.find(([error]) => error.test(problem))?.[1];
     const fullAdvice = `${cure ?? "correct the cause, which that machine's log shows in full"}; ${RESTART}`;
@@ -61,7 +76,19 @@ export class MemberFailures {
     return computeBackoffMs(this.#unstableRuns++, BACKOFF);
   }
 
+  noteServing(): void {
+    this.#hasServed = true;
+    this.#endFailure();
+  }
+
+  /** Forgets the failures and the recent crashes, because the next member has other data or another program. */
   clear(): void {
+    this.#hasServed = false;
+    this.#crashedAtMs = [];
+    this.#endFailure();
+  }
+
+  #endFailure(): void {
     if (this.#last === undefined) return;
     this.#last = undefined;
     this.onChange(undefined);

@@ -97,6 +97,8 @@ function findRisk(planned: readonly MachineStatus[], view: ClusterStatus): Probl
         }
       : undefined;
   if (!planned.some((machine) => toMemberEvidence(machine).serves)) return undefined;
+  if (voters < VOTERS_MIN && isAwaitingVoter(view))
+    return { problem: `the cluster only has ${voters} of its ${view.size} voters`, advice: AWAIT_VOTER };
   if (voters < VOTERS_MIN)
     return {
       problem: `a cluster of ${plural(voters, "voter")} has no quorum while one of them restarts`,
@@ -105,8 +107,18 @@ function findRisk(planned: readonly MachineStatus[], view: ClusterStatus): Probl
   if (silent.length === 0) return undefined;
   return {
     problem: `there is no answer from ${silent.map(({ label }) => label).join(", ")}, so the cluster could lose its quorum`,
-    advice: "repair that first (see `quorate status`), or add --force to restart the other machines anyway",
+    advice: isAwaitingVoter(view)
+      ? AWAIT_VOTER
+      : "repair that first (see `quorate status`), or add --force to restart the other machines anyway",
   };
+}
+
+export const AWAIT_VOTER =
+  "wait until `quorate status` shows that a new machine has become a voter, and run the command again";
+
+/** Whether a member is being replaced or added. A forced restart would then cause an outage that waiting avoids. */
+export function isAwaitingVoter({ members, machines, size = 0 }: ClusterStatus): boolean {
+  return listVoters(members).length < size || machines.some(({ activity }) => activity.leftMs !== undefined);
 }
 
 function reject(problem: string, advice: string | undefined): never {

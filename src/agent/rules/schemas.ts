@@ -333,9 +333,11 @@ export const MACHINE_STATUS = defineObject<MachineStatus>({
   instance: ID,
   run: NAME,
   exitsToRestart: v.boolean(),
+  rejoins: v.optional(v.boolean()),
   settings: v.pipe(v.record(definePattern(/^--[\w.-]{1,99}$/), PROSE), v.maxEntries(SETTINGS_MAX)),
   activity: ACTIVITY,
   failure: v.optional(MEMBER_FAILURE),
+  crashes: v.optional(v.object({ count: COUNT, areFrequent: v.boolean() })),
   warnings: v.optional(
     defineList(defineObject<StartWarning>({ ...PROBLEM_FIELDS, ignoresRevoked: v.optional(v.boolean()) })),
   ),

@@ -99,6 +99,7 @@ export class MemberChecker {
       id,
       agentPort: status?.agentPort,
       protection: status?.protection,
+      isCrashing: status?.crashes?.areFrequent || undefined,
       backups: status && toMemberBackups(status),
       version,
       dbBytes,

@@ -1,8 +1,9 @@
-/** The findings about machines that may well be serving: their certificates, clocks and versions. Pure. */
+/** The findings about machines that may well be serving: their crashes, certificates, clocks and versions. Pure. */
 import type { CertificateFacts, ClockFacts, MachineFacts, MemberFacts } from "./facts.ts";
 import { type Cause, createFinding, type Finding, formatMinute } from "./finding.ts";
 import {
   CLOCK_DIFFERENCE_MAX_MS,
+  CRASHES,
   EXPIRES_SOON_DAYS,
   EXPIRES_SOON_SHARE,
   MINOR_VERSIONS_APART_MAX,
@@ -12,6 +13,16 @@ const DAY_MS = 86_400_000;
 /** A clock reading with a larger margin of error is reported as a range. */
 const PRECISE_MS = 100;
 const USE_NTP = "enable NTP on every machine (`timedatectl set-ntp true`, or chrony)";
+
+/** A member that is down right now has a finding of its own, which quotes its error. */
+export function checkCrashes({ isCrashing, hasFailed }: MemberFacts): Cause | undefined {
+  if (!isCrashing || hasFailed) return undefined;
+  return {
+    code: "member_crashing",
+    predicate: `has crashed at least ${CRASHES.min} times in the last ${CRASHES.minutes} minutes`,
+    advice: "see the log of `quorate join` there for the errors, and `journalctl -k` for a lack of memory",
+  };
+}
 
 /** Whether a certificate has expired, or soon will. */
 export function needsRenewal({ from, until, checkedAt }: CertificateFacts): boolean {

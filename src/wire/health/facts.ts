@@ -50,6 +50,8 @@ export interface MemberFacts extends MachineFacts, Omit<MemberEvidence, "isCorru
   readonly silence?: string | undefined;
   /** Why it is hidden, or else why it lacks the data or the address that the cluster knows it by. */
   readonly cause?: Cause | undefined;
+  /** Whether it keeps crashing, although it may serve at this moment. */
+  readonly isCrashing?: boolean | undefined;
   readonly isDefragmenting?: boolean | undefined;
   /** etcd's version, such as `3.5.21`. */
   readonly version?: string | undefined;

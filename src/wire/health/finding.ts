@@ -18,6 +18,7 @@ const SEVERITIES = {
   version_skew: "error",
   // Why a member does not serve
   member_failed: "error",
+  member_crashing: "error",
   member_stuck: "error",
   member_cut_off: "error",
   member_starting: "error",

@@ -1,6 +1,6 @@
 /** Turns the facts about a cluster into its state, its members' health and the findings. Pure. */
 import { checkAvailability, type JudgedMember, mayHaveQuorum } from "./check-availability.ts";
-import { checkCertificate, checkClocks, checkVersions, isInvalid } from "./check-machines.ts";
+import { checkCertificate, checkClocks, checkCrashes, checkVersions, isInvalid } from "./check-machines.ts";
 import { checkAlarms, checkQuota } from "./check-space.ts";
 import type { ClusterFacts } from "./facts.ts";
 import { type Finding, findCauses } from "./finding.ts";
@@ -43,6 +43,7 @@ export function judgeCluster(facts: ClusterFacts): Verdict {
   const found = [
     ...interruptions,
     ...checkAvailability(facts, members, interruptions.length > 0),
+    ...findCauses(members, checkCrashes),
     ...checkAlarms(facts),
     ...findCauses([...unexplained, ...newcomers], checkCertificate),
     ...given.filter((finding) => !interruptions.includes(finding)),

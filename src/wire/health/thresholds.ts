@@ -25,3 +25,6 @@ export const MINOR_VERSIONS_APART_MAX = 1;
 export const LEADER_CHANGES_MIN = 4;
 /** Over the whole life of a process, leader changes are only reported if they are more frequent than this. */
 export const LEADER_CHANGES_PER_HOUR_MAX = 4;
+
+/** A member keeps crashing if it has stopped serving with an unexpected exit this often within this many minutes. */
+export const CRASHES = { min: 3, minutes: 10 } as const;

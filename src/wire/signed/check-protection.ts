@@ -132,6 +132,12 @@ function findMismatch(
   const ranked = rankByProtection(binding, side, getRemoteLevel);
   const [best] = ranked;
   if (best === undefined || ranked.some((each) => (each.level === "derived") === isDerived)) return undefined;
+  // From the outside, the CA of another secret looks like an operator's.
+  if (best.level === "own-ca" && binding.some(({ name, isObserved }) => name === best.name && isObserved))
+    return {
+      problem: `${SELF} serves ${side}s with ${WORDS[level]}, but ${best.name} uses another CA`,
+      advice: `if the cluster's secret has been replaced, use the new join URL; if the cluster has its own CA, ${adviseLevel(best.level, side)}`,
+    };
   return {
     problem: `${SELF} serves ${side}s with ${WORDS[level]}, but ${best.name} uses ${WORDS[best.level]}`,
     advice: `give it settings like those of ${best.name}: ${adviseLevel(best.level, side)}`,

@@ -103,6 +103,8 @@ export interface MemberHealth {
   readonly condition?: MemberHealthWord | undefined;
   /** The last error of a failed member. Anybody with the token's URL can read it. */
   readonly error?: string | undefined;
+  /** The member keeps crashing, although it may serve at this moment. */
+  readonly isCrashing?: boolean | undefined;
   /** The member answers, but its agent does not. */
   readonly isAgentSilent?: boolean | undefined;
   /** As reported by the member's agent. */

@@ -68,6 +68,7 @@ const MEMBER_HEALTH = defineObject<MemberHealth>({
   state: defineChoice(MEMBER_STATES),
   condition: v.optional(defineChoice(MEMBER_HEALTHS)),
   error: v.optional(PRINTABLE),
+  isCrashing: v.optional(BOOLEAN),
   isAgentSilent: v.optional(BOOLEAN),
   protection: v.optional(PROTECTION),
   version: v.optional(defineText(/^[\w.+-]{1,32}$/, "a version such as 3.5.16")),

@@ -151,6 +151,7 @@ function toMemberFacts(member: ReportedMember, health: Health | undefined): Memb
     claim: condition === "healthy" ? leadership : isLeaderless ? "no-leader" : undefined,
     cause: health !== undefined && name !== "" && checked === undefined ? UNCHECKED : undefined,
     failure: checked?.error === undefined ? undefined : { problem: checked.error },
+    isCrashing: checked?.isCrashing,
     version: checked?.version,
     certificate: health && checked?.certificate && { ...checked.certificate, checkedAt: health.time },
   };

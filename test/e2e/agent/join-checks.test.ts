@@ -175,11 +175,7 @@ test.for([
 
     const scheme = "https";
     if (isMutual) {
-      await expectRejection(
-        m2,
-        { env: token },
-        /m1 uses mutual TLS with an operator's CA.*--peer-trusted-ca-file/s,
-      );
+      await expectRejection(m2, { env: token }, /m1 uses another CA.*new join URL.*--peer-trusted-ca-file/s);
       await expectRejection(
         m2,
         { scheme, etcdFlags: listTlsFlags(false), env },

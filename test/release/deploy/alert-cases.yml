@@ -477,6 +477,23 @@ tests:
             exp_annotations:
               summary: "the latest writes are missing from the backups of a: follow the advice of quorate status"
 
+  - name: a member crashes again and again, and another one twice
+    interval: 1m
+    input_series:
+      - series: quorate_agent_member_crashes_total{job="agents", instance="a"}
+        values: 0+1x10 10x20
+      - series: quorate_agent_member_crashes_total{job="agents", instance="b"}
+        values: 0x4 1 2x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: ClusterMemberCrashing
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: agents, instance: a }
+            exp_annotations:
+              summary: "the member of a keeps crashing: see the log of quorate join there"
+      - eval_time: 21m
+        alertname: ClusterMemberCrashing
+
   - name: only agents take backups
     interval: 5m
     input_series:

@@ -343,7 +343,7 @@ function checkFormerMember(machine: AnsweringMachine, view: ClusterStatus): Caus
     return {
       code: "other_cluster",
       predicate: `has the data of another cluster, ${data.clusterId}`,
-      advice: `check the join URL and the data directory; if both are right, ${adviseRejoin(view)}`,
+      advice: `check the join URL and the data directory; if both are right, ${adviseRejoin(machine, view)}`,
     };
   if (machine.isUnpromoted)
     return {
@@ -354,7 +354,7 @@ function checkFormerMember(machine: AnsweringMachine, view: ClusterStatus): Caus
   return {
     code: "member_removed",
     predicate: "has been removed from the cluster",
-    advice: adviseRejoin(view),
+    advice: adviseRejoin(machine, view),
   };
 }
 

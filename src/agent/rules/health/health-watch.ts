@@ -251,6 +251,7 @@ function listProblems({ health }: Findings): readonly string[] {
   return [
     ...(hasQuorum ? alarms.map(({ member, type }) => `${member} ${type}`) : ["quorum"]),
     ...members.flatMap(({ id, state, condition }) => (state === "up" ? [] : [`${id} ${state} ${condition}`])),
+    ...members.flatMap(({ id, isCrashing }) => (isCrashing ? [`${id} crashing`] : [])),
     ...(healingFault === undefined ? [] : ["healing"]),
     ...(backupFault === undefined ? [] : [backupFault]),
   ];

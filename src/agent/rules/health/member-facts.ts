@@ -127,6 +127,7 @@ function describeAnswer(
     serves: evidence.serves && !isDeposed && !listed.isLearner,
     isAdvancing: evidence.isAdvancing || isStarting || listed.isLearner,
     waitingFor: member === undefined || listed.isLearner ? facts.waitingFor : undefined,
+    isCrashing: machine.crashes?.areFrequent,
     claim: readClaim(machine),
     isHidden,
     cause: damage ?? (isHidden ? explainFault(fault) : checkAddress(machine, view)),
@@ -178,12 +179,13 @@ export function checkDamage(machine: AnsweringMachine, view: ClusterStatus): Cau
   if (data?.state !== "damaged" || isReplaced(lineage, data.clusterId) || activity.type === "frozen")
     return undefined;
   const predicate = `has damaged data in ${data.path}: ${data.damage}`;
-  return { code: "data_damaged", predicate, advice: adviseRejoin(view) };
+  return { code: "data_damaged", predicate, advice: adviseRejoin(machine, view) };
 }
 
-export function adviseRejoin({ serving }: ClusterStatus): string {
+export function adviseRejoin({ rejoins }: AnsweringMachine, { serving }: ClusterStatus): string {
   // Without a quorum, do not advise `--rejoin`, because this may be the best data that is left.
-  return serving === undefined
-    ? "keep the machine running until the cluster has a quorum again"
+  if (serving === undefined) return "keep the machine running until the cluster has a quorum again";
+  return rejoins
+    ? "keep the machine running: it moves the data aside and joins as a new member as soon as the cluster has room for it"
     : "restart `quorate join` there with --rejoin, which moves the data aside and joins as a new member";
 }

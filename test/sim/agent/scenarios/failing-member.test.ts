@@ -1,8 +1,10 @@
 /** The agent outlives a member that crashes at every start, says why, and still takes orders. */
+
 import { describe, expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import type { Host } from "#test/sim/agent/host.ts";
 import { scenario } from "#test/sim/agent/script.ts";
+import { judgeReport } from "#wire/signed/reported-health.ts";
 
 const readStatus = (host: Host) => must(host.agent, () => `${host.name} has no agent`).api.status();
 
@@ -160,3 +162,26 @@ describe("a member with another version of etcd", () => {
     }),
   );
 });
+
+test(
+  "a member that keeps crashing is not healthy in between, neither in the status nor in the report",
+  scenario(
+    async ({ world, m1, wait, operator }) => {
+      const listCodes = async (): Promise<string[]> => {
+        const messages = { report: world.service.report, reportedAt: world.date, announcements: [] };
+        const verdicts = [await operator.status(), judgeReport(messages, world.date)];
+        return verdicts.flatMap(({ findings }) => findings.map(({ code }) => code));
+      };
+      for (let count = 0; count < 3; count++) {
+        expect(await listCodes()).toEqual([]);
+        m1.member?.exit(137);
+        await wait(20);
+      }
+      expect(await listCodes()).toEqual(["member_crashing", "member_crashing"]);
+      expect((await readStatus(m1)).crashes?.count).toBe(3);
+      await wait(600);
+      expect(await listCodes()).toEqual([]);
+    },
+    { size: 1 },
+  ),
+);

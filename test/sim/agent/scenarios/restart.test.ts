@@ -217,3 +217,18 @@ test(
     expect(seen.pauseMs).toBeLessThanOrEqual(1000);
   }),
 );
+
+test(
+  "during a replacement, the advice is to wait, and not to force the restart",
+  scenario(
+    async ({ world, m3, lose, wait, operator, becomeHealthy }) => {
+      await lose(m3);
+      world.addHost().powerOn();
+      await wait(10);
+      expect((await operator.restart()).error?.advice).toMatch(/^wait until .* has become a voter/);
+      await becomeHealthy();
+      expect((await operator.restart()).error).toBeUndefined();
+    },
+    { replaceAfterMs: 120_000 },
+  ),
+);

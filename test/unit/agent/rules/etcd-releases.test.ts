@@ -18,7 +18,7 @@ const FACTS: RevocationFacts = {
 test.for([
   ["3.4.23", "3.4", "etcd 3.5 is safe next"],
   ["3.5.16 3.5.30", "3.5", "needs etcd 3.5.26 or later before 3.6"],
-  ["3.5.26 3.5.30", "3.5", "etcd 3.6 is safe next"],
+  ["3.5.26 3.5.30", "3.5", "Before etcd 3.6, delete all v2 keys"],
   ["3.5.30 3.6.14", "3.5", "Bring every machine to etcd 3.6"],
   ["3.6.14", "3.5", "Run `quorate restart` once more"],
   ["3.6.14", "3.6", "etcd 3.7 is safe next"],

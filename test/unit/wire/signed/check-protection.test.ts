@@ -62,3 +62,7 @@ test("whether two founders fit together does not depend on their order", () => {
   expect(all.filter((a) => all.some((b) => fits(a, b) !== fits(b, a)))).toEqual([]);
   expect(all.filter((each) => fits(each, OWN))).toEqual([OWN, FLAGGED]);
 });
+
+test("a CA that was only observed may be that of a new secret", () => {
+  expect(() => checkProtection(DERIVED, [OBSERVED])).toThrow(/another CA; .*use the new join URL/);
+});

@@ -575,6 +575,11 @@ describe("the status of a machine in a cluster that has a quorum", () => {
     ["member_removed", { ...WAITING, data: createData(4, { state: "removed" }) }, /--rejoin/],
     [
       "member_removed",
+      { ...WAITING, data: createData(4, { state: "removed" }), rejoins: true },
+      /keep the machine running/,
+    ],
+    [
+      "member_removed",
       { ...WAITING, data: createData(4, { state: "removed" }), isUnpromoted: true },
       /tries again by itself; check that the firewall/,
     ],
