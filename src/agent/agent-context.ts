@@ -3,6 +3,7 @@
 import { isExpectedError } from "#lib/errors.ts";
 import type { AskAgent, Machine } from "./machine.ts";
 import type { BackupSettings } from "./member/settings/agent-settings.ts";
+import type { PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState } from "./rules/agent-state.ts";
 import type { BackupTurn } from "./rules/backups/backup-schedule.ts";
 import type { ChainProgress, ChainStart } from "./rules/backups/pieces.ts";
@@ -24,13 +25,17 @@ export interface BackupMember {
 /** The I/O of a running member's backups. Apart from `withMember`, each method runs one of the backup jobs. */
 export interface BackupWorker extends Pick<BackupTurn, "save"> {
   withMember<T>(work: (member: BackupMember) => Promise<T>): Promise<T>;
-  list(query: { readonly clusterId: string; readonly limit: number }): Promise<readonly ListedBackup[]>;
+  list(query: {
+    readonly clusterId: string;
+    readonly limit: number;
+    readonly pieces?: PieceQuery | undefined;
+  }): Promise<readonly ListedBackup[]>;
   prune(order: PruneOrder): Promise<void>;
-  /** Stores pieces until the signal aborts, or until it rejects because the chain cannot go on. */
+  /** Stores pieces until the chain cannot go on. After `finish` it stores what it has, and after `kill` it does not. */
   record(
     start: ChainStart,
     onProgress: (progress: ChainProgress) => void,
-    signal: AbortSignal,
+    signals: { readonly finish: AbortSignal; readonly kill: AbortSignal },
   ): Promise<never>;
 }
 

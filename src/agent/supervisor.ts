@@ -139,7 +139,7 @@ export class Supervisor implements AgentApi {
         new RefusedError("not_running", `the agent of ${this.#machine.contact.name} is stopping`),
       );
       const wasDriving = this.#local.driving !== undefined;
-      await this.#driving;
+      await Promise.all([this.#driving, this.#local.backups.finished]);
       // Tell the others how the attempt ended, or they would stay frozen until this machine is back.
       if (wasDriving) await this.#greetPeers(this.#lifetime.signal);
       this.#lifetime.abort(this.#stopping.signal.reason);
@@ -437,6 +437,8 @@ export class Supervisor implements AgentApi {
     local.setProcess(undefined);
     local.activity = { type: "starting" };
     local.readData();
+    // After a crash, the member's next start is more urgent, and the last piece is stored beside it.
+    if (exit === undefined) await local.backups.finished;
     return exit && this.#afterExit(exit, now() - startedAtMs, signal);
   }
 

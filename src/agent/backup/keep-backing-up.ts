@@ -48,9 +48,9 @@ export async function keepBackingUp(
         await removeSnapshot();
       }
     },
-    record(start, onProgress, chainSignal) {
+    record(start, onProgress, { finish, kill }) {
       const input = { ...readAccess(settings), settings, identity, start };
-      return runBackupJob("recordChain", input, chainSignal, { memoryMib: PIECES_MEMORY_MIB, onProgress });
+      return runBackupJob("recordChain", input, kill, { memoryMib: PIECES_MEMORY_MIB, onProgress, finish });
     },
   };
   await removeSnapshot();

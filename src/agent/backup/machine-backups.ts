@@ -5,14 +5,14 @@ import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { withScope } from "../abort.ts";
 import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../agent-context.ts";
 import type { BackupSettings } from "../member/settings/agent-settings.ts";
-import type { BackupRequest } from "../rules/agent-api.ts";
+import type { BackupRequest, PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import { type BackupIo, BackupSchedule, type BackupTurn } from "../rules/backups/backup-schedule.ts";
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus, MemberIds } from "../rules/machine-status.ts";
-import { ChainKeeper } from "./pieces/chain-keeper.ts";
+import { ChainKeeper, ChainMemory } from "./pieces/chain-keeper.ts";
 import { explainSnapshotError } from "./save-snapshot.ts";
 
 /**
@@ -27,7 +27,10 @@ type Local = Omit<AgentContext, "backups"> & { readonly store: Pick<StateStore, 
 type BackupOptions = BackupSettings & MemberIds;
 
 export class MachineBackups implements BackupKeeper {
+  /** Resolves once the chains of the member's last run have ended, which takes a few seconds at most. */
+  finished: Promise<void> = Promise.resolve();
   readonly #local: Local;
+  #memory: { readonly clusterId: string; readonly chains: ChainMemory } | undefined;
   #running:
     | {
         readonly schedule: BackupSchedule;
@@ -87,7 +90,10 @@ export class MachineBackups implements BackupKeeper {
     // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);
     const chains = this.#createChainKeeper(worker, options, signal);
-    const io = new ScheduleIo(this.#local, worker, options);
+    signal.addEventListener("abort", () => {
+      this.finished = Promise.all([this.finished, chains?.finish()]).then(() => undefined);
+    });
+    const io = new ScheduleIo(this.#local, worker, options, chains);
     const schedule = new BackupSchedule(io, {
       clusterId,
       intervalMs,
@@ -113,15 +119,20 @@ export class MachineBackups implements BackupKeeper {
     options: BackupOptions,
     signal: AbortSignal,
   ): ChainKeeper | undefined {
-    const { memberId, intervalMs: backupIntervalMs, pieceIntervalMs: intervalMs } = options;
+    const { clusterId, memberId, intervalMs: backupIntervalMs, pieceIntervalMs: intervalMs } = options;
     // Pieces add nothing if full backups are just as frequent.
     if (intervalMs === 0 || intervalMs >= backupIntervalMs) return undefined;
     const { machine, store, askAgent } = this.#local;
     const listOthers = () => store.current.member?.members.filter(({ id }) => id !== memberId) ?? [];
+    const clock = machine.clock(signal);
+    if (this.#memory?.clusterId !== clusterId)
+      this.#memory = { clusterId, chains: new ChainMemory(clock.now()) };
     return new ChainKeeper(worker, {
+      memory: this.#memory.chains,
       intervalMs,
       backupIntervalMs,
-      clock: machine.clock(signal),
+      clock,
+      createClock: (scope) => machine.clock(scope),
       logger: machine.logger,
       readMember: async () => (await askAgent({ id: memberId, peerUrls: machine.contact.peerUrls }))?.member,
       askOthers: () => Promise.all(listOthers().map((member) => askAgent(member))),
@@ -160,10 +171,12 @@ class ScheduleIo implements BackupIo {
   readonly #local: Local;
   readonly #worker: BackupWorker;
   readonly #options: BackupOptions;
+  readonly #chains: ChainKeeper | undefined;
   #listing: { readonly backups: readonly ListedBackup[]; readonly untilMs: number } | undefined;
 
-  constructor(local: Local, worker: BackupWorker, options: BackupOptions) {
+  constructor(local: Local, worker: BackupWorker, options: BackupOptions, chains: ChainKeeper | undefined) {
     this.#local = local;
+    this.#chains = chains;
     this.#worker = worker;
     this.#options = options;
   }
@@ -171,7 +184,9 @@ class ScheduleIo implements BackupIo {
   async list(): Promise<readonly ListedBackup[]> {
     if (this.#listing !== undefined && performance.now() < this.#listing.untilMs)
       return this.#listing.backups;
-    const backups = await this.#worker.list({ clusterId: this.#options.clusterId, limit: LISTED_MAX });
+    const list = (pieces?: PieceQuery) =>
+      this.#worker.list({ clusterId: this.#options.clusterId, limit: LISTED_MAX, pieces });
+    const backups = await (this.#chains?.checkListing(list) ?? list());
     this.#listing = { backups, untilMs: performance.now() + LISTING_KEPT_MS };
     return backups;
   }

@@ -78,6 +78,8 @@ export interface InspectionQuery {
 export interface PieceQuery {
   /** No backup's reach goes beyond this target. Without one, the chains of all recent backups are listed. */
   readonly target?: RestoreTarget | undefined;
+  /** If set, only the chain of the backup with this name is listed. */
+  readonly backup?: string | undefined;
   /** Whether to read the pieces that lead to the target. That finds any damage, and the exact revision for a time. */
   readonly readsPieces?: boolean | undefined;
 }

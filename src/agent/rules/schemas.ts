@@ -273,6 +273,7 @@ const REACH = defineObject<Reach>({
   bytes: COUNT,
   isAtTarget: v.optional(v.boolean()),
   doubt: v.optional(PROSE),
+  rollback: v.optional(PROSE),
   problem: v.optional(PROSE),
 });
 
@@ -380,6 +381,7 @@ const TARGET_TIME = v.union([TIME, v.literal("latest")]);
 
 const PIECE_QUERY = defineObject<PieceQuery>({
   target: v.optional(defineObject<RestoreTarget>({ time: TARGET_TIME, revision: v.optional(COUNT) })),
+  backup: v.optional(BACKUP_NAME),
   readsPieces: v.optional(v.boolean()),
 });
 

@@ -123,12 +123,12 @@ export async function keepBackingUp(
   };
 
   const worker: BackupWorker = {
-    record(start, onProgress, scope) {
+    record(start, onProgress, { finish, kill }) {
       const owner = { member, process, upload: must(upload, () => "a chain starts without a snapshot") };
-      const chain = new Chain(owner, start, onProgress, scope);
+      const chain = new Chain(owner, start, onProgress, kill);
       world.addChain(chain);
       host.note(`starts a chain at revision ${start.revision}`);
-      return chain.run();
+      return chain.run(finish);
     },
     async withMember(work) {
       await sleep(world.random.between(1, 300));

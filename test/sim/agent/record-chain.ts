@@ -71,7 +71,7 @@ export class Chain {
   }
 
   /** Implements `BackupWorker.record`. */
-  async run(): Promise<never> {
+  async run(finish: AbortSignal): Promise<never> {
     const process = this.#process;
     const io: RecorderIo = {
       connect: () => Promise.resolve(this.#connect()),
@@ -79,8 +79,10 @@ export class Chain {
       store: { add: (chain, piece, content) => this.#store(chain, piece, content) },
       onProgress: (progress) => this.#report(progress),
     };
+    const recorder = new ChainRecorder(io, this.start);
+    finish.addEventListener("abort", () => void recorder.finish());
     try {
-      const recorded = new ChainRecorder(io, this.start).run();
+      const recorded = recorder.run();
       return await raceWithAbort(Promise.race([recorded, this.#death.promise]), this.#signal);
     } catch (error) {
       // The agent would only log a bug in the recorder as a warning.

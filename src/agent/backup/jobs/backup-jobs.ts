@@ -114,7 +114,13 @@ export async function recordChain(
   useNameServers(settings.nameServers);
   const connect = createOwnConnector(settings, identity, NEVER, RESPONSE_BYTES_MAX);
   const store = await PieceStore.open(input);
-  return new ChainRecorder({ connect, store, clock: createAbortableClock(NEVER), onProgress }, start).run();
+  const recorder = new ChainRecorder(
+    { connect, store, clock: createAbortableClock(NEVER), onProgress },
+    start,
+  );
+  // The agent sends SIGTERM, and a terminal sends Ctrl-C to all of the agent's processes.
+  for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, () => void recorder.finish());
+  return recorder.run();
 }
 
 /** Removes a cluster's expired backups and pieces. @throws BackupError */

@@ -33,6 +33,8 @@ const OUTPUT_LENGTH_MAX = 1000;
 export interface JobOptions<Name extends keyof Jobs>
   extends Partial<Pick<JobLimits, "memoryMib" | "stallMs">> {
   readonly onProgress?: Parameters<Jobs[Name]>[1];
+  /** Sends SIGTERM, so that a job that handles it can store its work before it ends. */
+  readonly finish?: AbortSignal;
 }
 
 /**
@@ -44,7 +46,7 @@ export async function runJob<Name extends keyof Jobs>(
   name: Name,
   input: Parameters<Jobs[Name]>[0],
   signal: AbortSignal,
-  { memoryMib = JOB_MEMORY_MIB, stallMs = STALL_MS, onProgress }: JobOptions<Name> = {},
+  { memoryMib = JOB_MEMORY_MIB, stallMs = STALL_MS, onProgress, finish }: JobOptions<Name> = {},
 ): Promise<Awaited<ReturnType<Jobs[Name]>>> {
   signal.throwIfAborted();
   const child = startProcess(name, memoryMib);
@@ -54,7 +56,9 @@ export async function runJob<Name extends keyof Jobs>(
     output = (output + text).slice(0, OUTPUT_LENGTH_MAX);
   };
   const kill = (): void => void child.kill("SIGKILL");
+  const terminate = (): void => void child.kill("SIGTERM");
   signal.addEventListener("abort", kill);
+  finish?.addEventListener("abort", terminate);
   child.on("error", (error) => note(error.message));
   child.stderr?.setEncoding("utf8").on("data", note);
   child.on("message", (message: JobResponse | JobProgress) => {
@@ -78,6 +82,7 @@ export async function runJob<Name extends keyof Jobs>(
     child.once("close", (code, killedBy) => resolve(killedBy ?? `exit code ${code}`));
   });
   signal.removeEventListener("abort", kill);
+  finish?.removeEventListener("abort", terminate);
 
   signal.throwIfAborted();
   if (response === undefined)

@@ -14,7 +14,7 @@ import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
 import { decodeKeyValue, EventType, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
 import type { NamedBackup } from "../backup-store.ts";
-import { readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
+import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
 
 /** For a lease that had already ended when the agent asked for its TTL. */
@@ -54,6 +54,8 @@ export async function applyPieces(store: PieceStore, application: PieceApplicati
 class SpooledPieces {
   /** The items for the bucket `lease`, by ID. */
   readonly leases = new Map<bigint, Uint8Array>();
+  /** The same for the leases whose lookup has failed. */
+  readonly guesses = new Map<bigint, Uint8Array>();
   readonly #fd: number;
   readonly #lengths: number[] = [];
   readonly #afterRevision: number;
@@ -70,8 +72,11 @@ class SpooledPieces {
   add(piece: Buffer): void {
     appendFileSync(this.#fd, piece);
     this.#lengths.push(piece.length);
-    for (const { type, body } of readRecords(piece))
-      if (type === "lease") this.leases.set(decodeLease(body).id, Uint8Array.from(body));
+    for (const { type, revision, body } of readRecords(piece)) {
+      if (type !== "lease") continue;
+      const items = revision === GUESSED ? this.guesses : this.leases;
+      items.set(decodeLease(body).id, Uint8Array.from(body));
+    }
   }
 
   /** Yields each event of the wanted revisions once, in order, with its position within its revision. */
@@ -144,8 +149,8 @@ function listLeases(database: BboltDatabase, pieces: SpooledPieces, puts: Iterab
   const leases = new Map(Array.from(database.items("lease"), ({ value }) => [decodeLease(value).id, value]));
   for (const { lease: id } of puts) {
     if (id === 0n) continue;
-    const known = pieces.leases.get(id) ?? leases.get(id);
-    leases.set(id, known ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })));
+    const item = pieces.leases.get(id) ?? leases.get(id) ?? pieces.guesses.get(id);
+    leases.set(id, item ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })));
   }
   const items = Array.from(leases, ([id, value]) => {
     const key = Buffer.alloc(8);

@@ -1,7 +1,9 @@
 /** The names and contents of pieces. docs/internals/backups.md describes their encryption. */
+
 import type { ChainId, PieceInfo } from "#agent/rules/backups/pieces.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { EVENT, type Event, type KeyValue, readEvent } from "#wire/proto/gen/kv.ts";
+import { encodeLease, newLease } from "#wire/proto/gen/lease.ts";
 import { Reader } from "#wire/proto/wire.ts";
 import { abbreviateToken } from "#wire/signed/messages.ts";
 import { type BackupKeys, formatTimestamp, isSameName, parseTimestamp, signName } from "../backup-format.ts";
@@ -51,7 +53,7 @@ export interface PieceRecord {
   readonly since: number;
   /** When the response arrived. 0 for a lease. */
   readonly time: number;
-  /** The response's last revision. 0 for a lease. */
+  /** The response's last revision. For a lease, `GUESSED` or 0. */
   readonly revision: number;
   readonly body: Uint8Array;
 }
@@ -69,6 +71,17 @@ export function encodeRecord({ type, since, time, revision, body }: PieceRecord)
   head.writeDoubleBE(revision, 17);
   head.writeUInt32BE(body.length, 25);
   return [head, body];
+}
+
+/** Marks a lease whose TTL is a guess. Version 0.5 ignores the mark, whereas it would reject a new type of record. */
+export const GUESSED = 1;
+/** An operator can revoke a lease that lasts too long, but not get its keys back. */
+const GUESSED_TTL_SECONDS = 3600;
+
+/** @param ttl In seconds, or undefined if the lookup has failed. */
+export function encodeLeaseRecord(id: bigint, ttl: number | undefined): readonly Uint8Array[] {
+  const body = encodeLease(newLease({ id, ttl: ttl ?? GUESSED_TTL_SECONDS }));
+  return encodeRecord({ type: "lease", since: 0, time: 0, revision: ttl === undefined ? GUESSED : 0, body });
 }
 
 /** Yields the records of a decrypted piece. @throws RefusedError backup_damaged */

@@ -4,6 +4,7 @@ import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import {
   type ChainId,
   extendReach,
+  findRollback,
   followChain,
   type ListedPiece,
   type PieceInfo,
@@ -14,6 +15,7 @@ import {
 } from "#agent/rules/backups/pieces.ts";
 import {
   explainDelay,
+  explainRollback,
   findBackup,
   isAfterTarget,
   isWholeBackup,
@@ -77,11 +79,13 @@ export class PieceStore {
    */
   async addReach(backups: readonly ListedBackup[], query: PieceQuery): Promise<ListedBackup[]> {
     const { target, readsPieces } = query;
-    const relevant = target === undefined ? backups.slice(0, CHAINS_MAX.all) : selectClosest(backups, target);
+    const wanted = backups.filter(({ name }) => query.backup === undefined || name === query.backup);
+    const relevant = target === undefined ? wanted.slice(0, CHAINS_MAX.all) : selectClosest(wanted, target);
     const reaches = new Map<string, Reach>();
     const unread = new Map<string, Chain>();
-    for await (const chain of mapInBatches(relevant, (backup) => this.#listChain(backup))) {
-      if (chain.pieces.length === 0 && chain.reach.problem === undefined) continue;
+    for await (const listed of mapInBatches(relevant, (backup) => this.#listChain(backup))) {
+      if (listed.pieces.length === 0 && listed.reach.problem === undefined) continue;
+      const chain = omitAbandoned(listed, backups, target);
       reaches.set(chain.backup.name, chain.reach);
       unread.set(chain.backup.name, chain);
     }
@@ -223,6 +227,21 @@ interface Chain {
   readonly pieces: readonly ListedPiece[];
   /** According to the names alone. */
   readonly reach: Reach;
+}
+
+/** Leaves out the pieces of a history that the cluster had lost by the target. A restore and a recovery both rely on this. */
+function omitAbandoned(
+  chain: Chain,
+  backups: readonly ListedBackup[],
+  target: RestoreTarget | undefined,
+): Chain {
+  const next = findRollback(chain.backup, chain.reach, backups);
+  if (next === undefined || target === undefined) return chain;
+  const rollback = explainRollback(chain.reach, next);
+  // A revision can be in both histories, so only a time selects the abandoned one.
+  return target.time !== "latest" && target.time < next.time
+    ? { ...chain, reach: { ...chain.reach, rollback } }
+    : { ...chain, pieces: [], reach: { ...startReach(chain.backup), rollback } };
 }
 
 /** Also selects the closest backup of the cluster before, because the closest one may only come from a copy of that. */

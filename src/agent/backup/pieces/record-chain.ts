@@ -9,7 +9,6 @@ import { getErrorMessage, isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { encodeLease, newLease } from "#wire/proto/gen/lease.ts";
 import {
   decodeWatchResponse,
   Lease,
@@ -20,7 +19,7 @@ import {
 } from "#wire/proto/gen/rpc.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readClusterHead } from "../save-snapshot.ts";
-import { encodeRecord, readEvents } from "./piece-format.ts";
+import { encodeLeaseRecord, encodeRecord, readEvents } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
 
 /**
@@ -43,8 +42,10 @@ const RECONNECT_MS = 500;
 const RETRY = { minMs: 1000, maxMs: 10_000 };
 /** How many leases are looked up at once. */
 const LOOKUPS_MAX = 8;
-/** For a lease whose lookup has failed. An operator can revoke a lease that lasts too long, but not get its keys back. */
-const UNANSWERED_TTL_SECONDS = 3600;
+/** How long a piece waits for the TTLs of its leases: long enough for an election, unless the chain has ended. */
+const LOOKUP_WAIT_MS = { normal: 10_000, ended: 500 };
+/** A stopping member still acknowledges writes while it hands over the leadership, so the watch waits for a quiet moment. */
+const DRAIN_MS = { quiet: 300, max: 1500 };
 
 /** Leaves the responses encoded, because that is how they are stored. */
 const RAW_WATCH = { ...Watch.Watch, decodeResponse: (bytes: Uint8Array) => bytes };
@@ -60,8 +61,10 @@ export interface RecorderIo {
 /** The events that have not been stored yet. */
 interface OpenPiece {
   readonly records: Uint8Array[];
-  /** The record of each lease that the events name, which is empty if the lease has ended. */
-  readonly leases: Map<bigint, Promise<readonly Uint8Array[]>>;
+  /** The TTL in seconds of each lease that the events name. It is 0 if the lease has ended, and undefined until it is known. */
+  readonly leases: Map<bigint, number | undefined>;
+  /** Set once the piece no longer waits for its leases. */
+  isClosed?: boolean;
   bytes: number;
 }
 
@@ -80,6 +83,7 @@ export class ChainRecorder {
   #progress: ChainProgress;
   /** Why the watch has ended. */
   #end: { readonly error: unknown } | undefined;
+  #isFinishing = false;
 
   constructor(io: RecorderIo, start: ChainStart) {
     this.#io = io;
@@ -95,13 +99,13 @@ export class ChainRecorder {
    */
   async run(): Promise<never> {
     Promise.all([this.#keepWatching(), this.#keepChecking()]).catch(
-      (error: unknown) => (this.#end = { error }),
+      (error: unknown) => (this.#end ??= { error }),
     );
     const { intervalMs } = this.#start;
     const { now, sleep } = this.#io.clock;
     for (let dueMs = now() + intervalMs; ; ) {
       while (now() < dueMs && this.#open.bytes < PIECE_BYTES.full && this.#end === undefined)
-        await sleep(Math.min(POLL_MS, dueMs - now()));
+        await sleep(Math.min(POLL_MS, Math.max(0, dueMs - now())));
       dueMs = now() + intervalMs;
       const end = this.#end;
       await this.#storePiece();
@@ -109,8 +113,24 @@ export class ChainRecorder {
     }
   }
 
-  async #keepWatching(): Promise<never> {
-    for (; ; await this.#io.clock.sleep(RECONNECT_MS)) {
+  /**
+   * Ends the chain because its member stops. It never connects again, because the member's next run may have another
+   * history, for example after its disk was rolled back.
+   */
+  async finish(): Promise<void> {
+    const { now, sleep } = this.#io.clock;
+    this.#isFinishing = true;
+    const untilMs = now() + DRAIN_MS.max;
+    for (let seen = 0; seen !== this.#received.revision && now() < untilMs; await sleep(DRAIN_MS.quiet))
+      seen = this.#received.revision;
+    this.#end ??= { error: createEndError("its process was told to stop") };
+    // An open watch would hold up etcd's shutdown.
+    this.#member?.close();
+    this.#report({});
+  }
+
+  async #keepWatching(): Promise<void> {
+    for (; !this.#isFinishing; await this.#io.clock.sleep(RECONNECT_MS)) {
       try {
         this.#member = await this.#io.connect();
         await this.#watch(this.#member);
@@ -137,7 +157,10 @@ export class ChainRecorder {
     // then silently leave out its deletions.
     const createRequest = newWatchCreateRequest({ ...ALL_KEYS, startRevision: this.#received.revision });
     stream.write(newWatchRequest({ createRequest }));
-    for await (const response of stream) this.#receive(response);
+    for await (const response of stream) {
+      if (this.#end !== undefined) return;
+      this.#receive(response);
+    }
   }
 
   /** @throws BackupError if the chain must end before this response. */
@@ -166,21 +189,30 @@ export class ChainRecorder {
 
   /** Asks for a lease's TTL at once, because a short lease has ended by the time that its piece is stored. */
   #lookUpLease(id: bigint): void {
-    const { leases } = this.#open;
-    if (leases.has(id)) return;
+    const piece = this.#open;
+    if (piece.leases.has(id)) return;
+    piece.leases.set(id, undefined);
     const previous = this.#lookups.length === LOOKUPS_MAX ? this.#lookups.shift() : undefined;
-    const lookup = Promise.resolve(previous).then(() => this.#readLease(id));
-    this.#lookups.push(lookup);
-    leases.set(id, lookup);
+    this.#lookups.push(Promise.resolve(previous).then(() => this.#readLease(id, piece)));
   }
 
-  /** Returns the lease's record, which is empty if the lease has ended. */
-  async #readLease(id: bigint): Promise<readonly Uint8Array[]> {
-    const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
-    const ttl = (await call?.catch(() => undefined))?.grantedTtl ?? UNANSWERED_TTL_SECONDS;
-    if (ttl <= 0) return [];
-    const body = encodeLease(newLease({ id, ttl }));
-    return encodeRecord({ type: "lease", since: 0, time: 0, revision: 0, body });
+  /** Retries for as long as the piece waits, because only the leader knows a lease, and there may be an election. */
+  async #readLease(id: bigint, piece: OpenPiece): Promise<void> {
+    for (; !piece.isClosed; await this.#io.clock.sleep(RECONNECT_MS)) {
+      const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
+      const response = await call?.catch(() => undefined);
+      if (response !== undefined) return void piece.leases.set(id, Math.max(0, response.grantedTtl));
+    }
+  }
+
+  /** Waits for the piece's lookups, and returns the records of the leases that have not ended. */
+  async #closeLeases(piece: OpenPiece): Promise<readonly Uint8Array[]> {
+    const { now, sleep } = this.#io.clock;
+    const sinceMs = now();
+    const mayWait = (): boolean => now() - sinceMs < LOOKUP_WAIT_MS[this.#end ? "ended" : "normal"];
+    while ([...piece.leases.values()].includes(undefined) && mayWait()) await sleep(POLL_MS);
+    piece.isClosed = true;
+    return [...piece.leases].flatMap(([id, ttl]) => (ttl === 0 ? [] : encodeLeaseRecord(id, ttl)));
   }
 
   /**
@@ -215,12 +247,13 @@ export class ChainRecorder {
 
   /** Stores the open piece, unless it is empty, and retries until that succeeds. */
   async #storePiece(): Promise<void> {
-    const { records, leases } = this.#open;
+    const open = this.#open;
+    const { records } = open;
     const { time: completeAt, lastEntry } = this.#reached;
     const { time, revision } = this.#received;
     const piece = { time, firstRevision: this.#progress.revision + 1, revision, lastEntry };
     this.#open = openPiece();
-    const content = records.concat((await Promise.all(leases.values())).flat());
+    const content = records.concat(await this.#closeLeases(open));
     for (let failures = 1; records.length > 0; failures++) {
       try {
         await this.#io.store.add(this.#start, piece, content);
@@ -237,7 +270,7 @@ export class ChainRecorder {
   }
 
   #report(change: Partial<ChainProgress>): void {
-    this.#progress = { ...this.#progress, ...change };
+    this.#progress = { ...this.#progress, ...change, receivedRevision: this.#received.revision };
     this.#io.onProgress(this.#progress);
   }
 }

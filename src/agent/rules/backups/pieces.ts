@@ -36,6 +36,8 @@ export interface Reach extends HistoryPoint {
   readonly isAtTarget?: boolean | undefined;
   /** Set if that next revision has arrived late, so that it may have been written before the target after all. */
   readonly doubt?: string | undefined;
+  /** Set if the cluster has since lost the end of this chain. */
+  readonly rollback?: string | undefined;
   /** Why the chain cannot be followed any further, although it goes on. */
   readonly problem?: string | undefined;
 }
@@ -67,6 +69,24 @@ export function followChain<Piece extends ListedPiece>(
   return { pieces, reach };
 }
 
+/** Allows for the rounding of a backup's time, and for the usual difference between two machines' clocks. */
+const ORDER_MARGIN_MS = 2000;
+
+/**
+ * Returns the first backup that shows that the cluster has lost the end of this chain, as it does if its disks are rolled
+ * back. Such a backup was taken after the chain's last write, and yet has a lower revision.
+ */
+export function findRollback<
+  Backup extends ChainId & HistoryPoint & { readonly isOfStoppedMember?: boolean | undefined },
+>(owner: ChainId & HistoryPoint, end: HistoryPoint, listed: readonly Backup[]): Backup | undefined {
+  // The schedule never lets the revisions of backups fall, so one below the owner's only seems later by a wrong clock.
+  return listed
+    .filter(({ clusterId, isOfStoppedMember }) => clusterId === owner.clusterId && !isOfStoppedMember)
+    .filter(({ revision }) => revision >= owner.revision && revision < end.revision)
+    .filter(({ time }) => time > end.time + ORDER_MARGIN_MS)
+    .toSorted((a, b) => a.time - b.time)[0];
+}
+
 /** Returns the state of a backup without any of its pieces. */
 export function startReach({ time, revision, lastEntry }: HistoryPoint): Reach {
   return { time, revision, lastEntry, bytes: 0 };
@@ -90,6 +110,8 @@ export interface ChainStart extends ChainId, HistoryPoint {
 export interface ChainProgress {
   /** The last revision that has been stored. */
   readonly revision: number;
+  /** The last revision that has arrived. */
+  readonly receivedRevision?: number;
   /** Every write up to this time has been stored. */
   readonly completeAt: number;
   readonly pieces: number;
@@ -102,7 +124,7 @@ export interface PieceStatus {
   /** `--backup-piece-interval` */
   readonly intervalMs: number;
   /**
-   * The destination has every write that is older than this. Undefined for a short time after the member's start, until
+   * The destination has every write that is older than this. Undefined for a short time after the agent's start, until
    * the agent has found out.
    */
   readonly lagMs?: number | undefined;

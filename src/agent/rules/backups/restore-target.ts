@@ -36,6 +36,15 @@ export function explainDelay(
   return `the recording of the pieces was held up ${span}, so writes from before your time may be left out; to include them, give a --revision`;
 }
 
+/** Says that a chain is left out, and how to get it. @param end The state after that chain. */
+export function explainRollback(end: HistoryPoint, next: HistoryPoint): string {
+  const time = formatTime(Math.ceil(end.time / 1000) * 1000);
+  return (
+    `the cluster had revision ${end.revision} at ${time}, but only ${next.revision} at ${formatTime(next.time)}, so a disk was rolled back ` +
+    `or a clock was wrong; the abandoned writes are only in a restore to a time before ${formatTime(next.time)}`
+  );
+}
+
 /** Whether the target is the time of the backup itself, which then needs no piece. @param backup From `listBefore`. */
 export function isWholeBackup(backup: ListedBackup, target: RestoreTarget): boolean {
   return target.time !== "latest" && backup.time >= target.time;
@@ -149,6 +158,17 @@ export function explainShortfall(
   target: RestoreTarget,
   revisions: readonly number[] = [],
 ): string | undefined {
+  const rollback = listed.find(({ clusterId, reach }) => clusterId === backup.clusterId && reach?.rollback);
+  const reasons = [explainLimit(backup, listed, target, revisions), (rollback ?? backup).reach?.rollback];
+  return reasons.filter((reason) => reason !== undefined).join("; ") || undefined;
+}
+
+function explainLimit(
+  backup: ListedBackup,
+  listed: readonly ListedBackup[],
+  target: RestoreTarget,
+  revisions: readonly number[],
+): string | undefined {
   const { revision } = getReach(backup);
   const { isAtTarget, doubt, problem } = backup.reach ?? {};
   if (isAtTarget || isWholeBackup(backup, target) || revision === target.revision) return doubt;
@@ -187,7 +207,8 @@ export function explainMissedRevision(
   target: RestoreTarget,
   flag: string,
 ): Problem | undefined {
-  const problem = target.revision === undefined ? undefined : explainShortfall(backup, [], target);
+  const isReached = target.revision === undefined || target.revision === getReach(backup).revision;
+  const problem = isReached ? undefined : explainShortfall(backup, [], target);
   if (problem === undefined) return undefined;
   return {
     problem,

@@ -371,3 +371,69 @@ describe("a recovery with one survivor", () => {
     }),
   );
 });
+
+describe("when its member ends, a chain", () => {
+  test.for(["stop", "crash"])("stores the last writes after a %s", (how) =>
+    scenario(async (script, cluster) => {
+      const { world, m1, wait } = script;
+      const chain = await awaitChain(script);
+      await world.waitFor(() => chain.progress.pieces === 2, 60_000);
+      await wait(3);
+      world.isIdle = true;
+      await wait(1);
+      if (how === "stop") m1.agent?.stop.abort();
+      else m1.member?.exit(137);
+      await wait(2);
+      expect(world.getPieces(world.bucket).getStoredRevision(cluster.id)).toBe(cluster.committed.revision);
+      expect(chain.isRunning).toBe(false);
+      world.isIdle = false;
+    }, ALONE)(),
+  );
+
+  test(
+    "holds up a stop for five seconds at most, and logs the unsaved revisions",
+    scenario(async (script) => {
+      const { world, m1, wait } = script;
+      await awaitChain(script);
+      m1.conditions.add("piecesHang");
+      await wait(3);
+      const { agent } = m1;
+      agent?.stop.abort();
+      await wait(5.1);
+      expect(agent?.process.isAlive).toBe(false);
+      expect(world.trace.lines.join("\n")).toMatch(/could not store the last writes.*: \d+ to \d+/);
+      m1.conditions.clear();
+    }, ALONE),
+  );
+});
+
+test(
+  "a member that crashes every ten seconds still gets backups, and knows its lag",
+  scenario(async (script) => {
+    const { world, m1, wait } = script;
+    await awaitChain(script);
+    for (let count = 0; count < 5; count++) {
+      m1.member?.exit(137);
+      await world.waitFor(() => m1.member?.serves === true, 60_000);
+      await wait(10);
+      expect(m1.readPieceStatus?.()?.lagMs).toBeDefined();
+    }
+    expect(world.bucket.length).toBeGreaterThan(1);
+  }, ALONE),
+);
+
+test.for(["a piece", "everything"])("the next listing notices that %s was deleted", (what) =>
+  scenario(async (script) => {
+    const { world, wait, operator } = script;
+    const first = await awaitChain(script);
+    await wait(40);
+    const deleted = what === "a piece" ? listPieces(script).slice(1, 2) : listPieces(script);
+    for (const { name } of deleted) world.getPieces(world.bucket).pieces.delete(name);
+    if (what === "everything") world.bucket.length = 0;
+    for (const host of world.hosts) host.conditions.add("backupIsSlow");
+    await wait(300);
+    expect((await operator.status()).backupLagMs ?? Infinity).toBeGreaterThan(300_000);
+    for (const host of world.hosts) host.conditions.clear();
+    expect(await awaitChain(script)).not.toBe(first);
+  })(),
+);

@@ -121,6 +121,7 @@ test(
     operator.interrupt();
     await interrupted;
     // The second command begins while m2 is still away.
+    await world.waitFor(() => world.host("m2").agent === undefined, 5000);
     expect((await operator.restart()).error).toBeUndefined();
     await wait(60);
     expect(seen.started).toEqual(["m2", "m2", "m3", "m1"]);

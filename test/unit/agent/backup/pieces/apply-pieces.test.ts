@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
-import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
+import { encodeLeaseRecord, encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-file.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -34,7 +34,11 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
       body: encodeLease(newLease({ id: -7n, ttl: 900 })),
     }),
   ]);
-  await stored.addPiece(backup, 6, 7, toRecord(7, deleteEvent("d", 6), putEvent("a", 7)));
+  await stored.addPiece(backup, 6, 7, [
+    ...toRecord(7, deleteEvent("d", 6), putEvent("a", 7, { lease: 9n })),
+    ...encodeLeaseRecord(-7n, undefined),
+    ...encodeLeaseRecord(9n, undefined),
+  ]);
   const folder = createTemporaryFolder();
   const file = join(folder, "snapshot.db");
   await fetchBackup({
@@ -74,4 +78,8 @@ test("without the history, only the last revision of each changed key remains", 
 
 test("a revision that the pieces do not reach is an error", async () => {
   await expect(fetchUpTo(8, true)).rejects.toMatchObject({ code: "backup_missing" });
+});
+
+test("a guess never replaces a known TTL", async () => {
+  expect((await fetchUpTo(7, true)).leases).toEqual(["9: 3600 s", "-7: 900 s"]);
 });

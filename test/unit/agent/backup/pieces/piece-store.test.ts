@@ -396,3 +396,17 @@ test("a chain expires with its backup or after two days, unless it may still be 
   expect(gone.map(([what]) => what)).toEqual(["old, without a backup", "old", "removed with its backup"]);
   expect(names).toContainEqual(expect.stringContaining("keep.txt"));
 });
+
+test.for([2, 3])(
+  "after a disk's rollback, only an earlier time restores the abandoned history (term %i)",
+  async (term) => {
+    const { stored } = await storeChain();
+    await stored.addBackup(15, { time: getArrival(60), lastEntry: { term, index: 15 } });
+    const shortfall = expect.stringMatching(/revision 40 at .* only 15 at .* a disk was rolled back/);
+    for (const target of [LATEST, { time: getArrival(70) }, { ...LATEST, revision: 30 }])
+      expect(await plan(stored, target)).toEqual({ from: 15, revision: 15, shortfall });
+    expect(await plan(stored, { ...LATEST, revision: 12 })).toEqual({ from: 10, revision: 10, shortfall });
+    expect(await plan(stored, { time: getArrival(50) })).toEqual({ from: 10, revision: 40, shortfall });
+    expect(await plan(stored, { time: getArrival(25) })).toEqual({ from: 10, revision: 25 });
+  },
+);

@@ -8,7 +8,8 @@ import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { encodeWatchResponse, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeLease } from "#wire/proto/gen/lease.ts";
+import { encodeWatchResponse, Lease, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
 import { collectBytes } from "../memory-destination.ts";
 import { encodeEvents, putEvent, START } from "./stored-chain.ts";
@@ -25,6 +26,8 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
     pieces: [] as string[],
     progress: [] as ChainProgress[],
     head: 10,
+    ttls: [] as number[],
+    failingLookups: 0,
   };
   async function* respond(): AsyncGenerator<Uint8Array> {
     for (let step = script.shift(); step !== undefined; step = script.shift()) {
@@ -36,8 +39,14 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
   const write = ({ createRequest }: WatchRequest): number =>
     seen.watchedFrom.push(createRequest?.startRevision ?? 0);
   const member = {
-    call: () =>
-      Promise.resolve({ header: { revision: seen.head, raftTerm: 2 }, raftAppliedIndex: 5, grantedTtl: 30 }),
+    call: (method: unknown) =>
+      method === Lease.LeaseTimeToLive && seen.failingLookups-- > 0
+        ? Promise.reject(new RpcError(Code.unavailable, "no leader"))
+        : Promise.resolve({
+            header: { revision: seen.head, raftTerm: 2 },
+            raftAppliedIndex: 5,
+            grantedTtl: 30,
+          }),
     stream: () => Promise.resolve(Object.assign(respond(), { write })),
     close: () => undefined,
   } as unknown as MemberConnection;
@@ -49,7 +58,9 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
       store: {
         async add(_chain, { firstRevision, revision }, content) {
           await beforeStoring();
-          const types = Array.from(readRecords(await collectBytes(content)), ({ type }) => type);
+          const records = [...readRecords(await collectBytes(content))];
+          const types = records.map(({ type }) => type);
+          for (const { type, body } of records) if (type === "lease") seen.ttls.push(decodeLease(body).ttl);
           seen.pieces.push(`${firstRevision}-${revision}: ${[...new Set(types)].join(" ")}`);
         },
       },
@@ -115,4 +126,15 @@ test("a destination that hangs ends the chain instead of filling the memory", as
   const { seen, ended } = record(script, () => vi.waitUntil(() => script.length < responses.length));
   await expect(ended).rejects.toThrow("the cluster changes faster than the destination stores the pieces");
   expect(seen.pieces).toEqual(["11-18: events"]);
+});
+
+test("a lease's lookup is repeated after a change of the leader", async () => {
+  const { seen, ended } = record([
+    encodeEvents(putEvent("a", 11, { lease: 1n })),
+    () => vi.waitUntil(() => seen.pieces.length > 0, 10_000),
+    COMPACTED,
+  ]);
+  seen.failingLookups = 1;
+  await expect(ended).rejects.toThrow("compacted");
+  expect(seen.ttls).toEqual([30]);
 });
