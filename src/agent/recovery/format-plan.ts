@@ -6,9 +6,9 @@ import type { Report } from "#wire/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { getReach } from "../rules/backups/pieces.ts";
 import {
+  describeChange,
   describeReach,
   explainShortfall,
-  getAppliedPieces,
   getReachTime,
 } from "../rules/backups/restore-target.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
@@ -72,15 +72,16 @@ export function formatSources(
     chosen?.backup ??
     decision.sources.flatMap((source) => source.backup ?? []).toSorted((a, b) => b.time - a.time)[0];
   if (backup !== undefined) {
-    const { time, lastEntry } = getReach(backup);
+    const { time, revision, lastEntry } = getReach(backup);
     const entry = `${backup.generation}/${lastEntry.term}/${lastEntry.index}`;
-    const pieces = getAppliedPieces(backup) && `, with pieces up to ${formatTime(getReachTime(backup))}`;
+    const hasPieces = revision > backup.revision;
+    const pieces = hasPieces ? `, with pieces up to ${formatTime(getReachTime(backup))}` : "";
     rows.push([
       mark(backup === chosen?.backup, "backup"),
       "-",
       entry,
       formatAge(now - time),
-      `taken at ${formatTime(backup.time)}${pieces ?? ""}`,
+      `taken at ${formatTime(backup.time)}${pieces}`,
     ]);
   }
   const silent = decision.silent.toSorted((a, b) => compareNames(a.label, b.label));
@@ -221,7 +222,7 @@ export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number
 
 function describeSource({ data, backup }: RecoverySource, { origin }: RecoveryRequest): string {
   if (backup !== undefined)
-    return `${origin?.keys === undefined ? "the" : "the other cluster's"} backup of ${formatTime(backup.time)}${getAppliedPieces(backup) === undefined ? "" : " with its pieces"}`;
+    return `${origin?.keys === undefined ? "the" : "the other cluster's"} backup of ${formatTime(backup.time)}${describeChange(backup)}`;
   return data?.folder === undefined ? "its own data" : `its data in ${data.folder}`;
 }
 
@@ -236,7 +237,8 @@ function describeLoss(
   if (origin?.keys !== undefined)
     return "Everything that this cluster holds now WILL BE LOST, including its users.";
   if (backup !== undefined) {
-    const loss = `Every write of the ${formatAge(now - getReach(backup).time)} since then WILL BE LOST, and so will all v2 keys.`;
+    const span = backup.reach?.isRewound ? "" : ` of the ${formatAge(now - getReach(backup).time)}`;
+    const loss = `Every write${span} since then WILL BE LOST, and so will all v2 keys.`;
     return backup.isOfStoppedMember ? `${loss} ${MAY_LACK_WRITES}` : loss;
   }
   const age =

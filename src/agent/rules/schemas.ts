@@ -273,6 +273,7 @@ const REACH = defineObject<Reach>({
   bytes: COUNT,
   isAtTarget: v.optional(v.boolean()),
   doubt: v.optional(PROSE),
+  isRewound: v.optional(v.boolean()),
   rollback: v.optional(PROSE),
   problem: v.optional(PROSE),
 });

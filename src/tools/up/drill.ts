@@ -11,6 +11,7 @@ import { formatAge } from "#agent/recovery/format-plan.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
 import {
   chooseListed,
+  describeChange,
   describeReach,
   explainShortfall,
   getAppliedPieces,
@@ -105,10 +106,9 @@ export class Drill extends CertificateAccess {
    */
   async restore(plan: Plan, note: (line: string) => void, signal: AbortSignal): Promise<void> {
     const backup = await this.#choose(note, signal);
-    const pieces = getAppliedPieces(backup) === undefined ? "" : " with its pieces";
     const age = formatAge(Date.now() - getReach(backup).time);
     note(
-      `opening the backup of ${formatTime(backup.time)}${pieces}: ${describeReach(backup)}, which is ${age} old`,
+      `opening the backup of ${formatTime(backup.time)}${describeChange(backup)}: ${describeReach(backup)}, which is ${age} old`,
     );
     const file = resolve(this.#folder.path, "backup.db");
     await this.#fetch(backup, file, signal);

@@ -10,6 +10,7 @@ import { getChainFolder, readEvents, readRecords } from "#agent/backup/pieces/pi
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import type { ChainId } from "#agent/rules/backups/pieces.ts";
 import { must } from "#lib/assert.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { Backup } from "./backups.ts";
 import { checkNextRevision } from "./checkers/restores-are-exact.ts";
 import { type Entry, findEntry } from "./etcd/log.ts";
@@ -98,6 +99,13 @@ export async function applyPieces(
   { listed, cluster, last }: Backup,
   wanted: number,
 ): Promise<Entry> {
+  if (wanted <= listed.revision) {
+    if (wanted < last.compactRevision) throw new RefusedError("backup_missing", "the revision is compacted");
+    return must(
+      findEntry(last, (entry) => entry.revision === wanted),
+      () => `${listed.name} has never had revision ${wanted}`,
+    );
+  }
   let { revision, write } = last;
   const store = await PieceStore.open(folder.open());
   await store.read(listed, wanted, (piece) => {

@@ -1,15 +1,18 @@
 /**
  * Appends the events of a backup's pieces to its database. Nothing is executed: a watch event holds exactly what etcd
- * stores for that revision (etcd `server/storage/mvcc/kvstore_txn.go`).
+ * stores for that revision (etcd `server/storage/mvcc/kvstore_txn.go`). It also rewinds a backup to an earlier revision.
  */
+
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
 import type { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { BboltReader } from "#etcd/bbolt/reader.ts";
 import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
-import { encodeRevisionKey } from "#etcd/storage/revision-key.ts";
+import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";
 import { withHash } from "#etcd/storage/snapshot-file.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
 import { decodeKeyValue, EventType, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
 import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
@@ -17,7 +20,7 @@ import type { NamedBackup } from "../backup-store.ts";
 import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
 
-/** For a lease that had already ended when the agent asked for its TTL. */
+/** For a lease that had already ended when the agent asked for its TTL, or when a rewound backup was taken. */
 const UNKNOWN_TTL_SECONDS = 60;
 
 export interface PieceApplication {
@@ -26,7 +29,7 @@ export interface PieceApplication {
   readonly from: string;
   /** The snapshot to write, which only appears once it is complete. */
   readonly to: string;
-  /** The last revision to apply. */
+  /** The last revision of the result. Unless it is above the backup's own, the backup is rewound. */
   readonly revision: number;
   /**
    * Whether to keep every revision. Pieces do not record compactions, so the whole history can be far larger than the
@@ -35,14 +38,16 @@ export interface PieceApplication {
   readonly keepsHistory: boolean;
 }
 
-/** @throws the errors of `PieceStore.read` and of `writeFileDurably`. */
+/** @throws the errors of `PieceStore.read`, of `rewind` and of `writeFileDurably`. */
 export async function applyPieces(store: PieceStore, application: PieceApplication): Promise<void> {
   const { backup, from, to, revision, keepsHistory } = application;
   const database = BboltReader.open(from);
   const pieces = new SpooledPieces(toTemporaryPath(to), backup.revision, revision);
   try {
-    await store.read(backup, revision, (piece) => pieces.add(piece));
-    const { chunks } = layOutFile(buildBuckets(database, pieces, keepsHistory));
+    const isRewound = revision <= backup.revision;
+    if (!isRewound) await store.read(backup, revision, (piece) => pieces.add(piece));
+    const history = isRewound ? rewind(database, revision) : append(database, pieces, keepsHistory);
+    const { chunks } = layOutFile(buildBuckets(database, pieces, history));
     await writeFileDurably(to, 0o600, withHash(chunks()));
   } finally {
     database.close();
@@ -118,7 +123,36 @@ interface LastPut {
 
 const DELETED: LastPut = { revision: 0, lease: 0n };
 
-function buildBuckets(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: boolean): BboltBucket[] {
+interface History {
+  /** Yields the items of the bucket `key`. */
+  readonly listRevisions: () => Generator<BboltItem>;
+  /** The keys whose leases the backup may lack. */
+  readonly changed: ReadonlyMap<string, LastPut>;
+}
+
+/** @throws RefusedError backup_missing if a compaction may have removed values that the keys had at this revision. */
+function rewind(database: BboltDatabase, revision: number): History {
+  const scheduled = database.get("meta", utf8Encode(SCHEDULED_COMPACTION));
+  const compacted = scheduled === undefined ? 0 : decodeRevisionKey(scheduled).main;
+  if (revision < compacted)
+    throw new RefusedError(
+      "backup_missing",
+      `no piece has revision ${revision}, and the next full backup is compacted up to revision ${compacted}`,
+      { advice: `use --revision ${compacted}, or an earlier revision from \`quorate backup list\`` },
+    );
+  function* listRevisions(): Generator<BboltItem> {
+    for (const item of database.items("key")) if (decodeRevisionKey(item.key).main <= revision) yield item;
+  }
+  const changed = new Map<string, LastPut>();
+  for (const { value } of listRevisions()) {
+    const { key, modRevision, lease } = decodeKeyValue(value);
+    if (lease === 0n) changed.delete(decodeLatin1(key));
+    else changed.set(decodeLatin1(key), { revision: modRevision, lease });
+  }
+  return { listRevisions, changed };
+}
+
+function append(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: boolean): History {
   const changed = new Map<string, LastPut>();
   for (const { type, kv } of pieces.events()) {
     const last = type === EventType.delete ? DELETED : { revision: kv.modRevision, lease: kv.lease };
@@ -135,6 +169,14 @@ function buildBuckets(database: BboltDatabase, pieces: SpooledPieces, keepsHisto
       yield { key: encodeRevisionKey(kv.modRevision, sub, isDeletion), value };
     }
   }
+  return { listRevisions, changed };
+}
+
+function buildBuckets(
+  database: BboltDatabase,
+  pieces: SpooledPieces,
+  { listRevisions, changed }: History,
+): BboltBucket[] {
   const leases = listLeases(database, pieces, changed.values());
   const others = database.listBuckets().filter((name) => name !== "key" && name !== "lease");
   return [

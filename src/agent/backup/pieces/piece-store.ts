@@ -20,6 +20,7 @@ import {
   isAfterTarget,
   isWholeBackup,
   listBefore,
+  markRewound,
 } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
@@ -107,7 +108,7 @@ export class PieceStore {
       const early = pieces.filter((piece) => !isAfterTarget(piece, target));
       if (early.length < pieces.length) reaches.set(backup.name, followChain(backup, early).reach);
     }
-    return withReach();
+    return markRewound(withReach(), target);
   }
 
   /**

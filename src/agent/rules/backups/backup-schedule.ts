@@ -6,7 +6,7 @@ import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { BackupRequest } from "../agent-api.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
-import { getGraceMs } from "./backup-status.ts";
+import { BackupError, getGraceMs } from "./backup-status.ts";
 
 /** The pause while another member takes a backup, or while this one has no quorum or report. */
 const POLL_MS = 2000;
@@ -19,6 +19,8 @@ const UNAVAILABLE_TIMEOUT_MS = 300_000;
 const REQUEST_TIMEOUT_MS = { quorum: 20_000, turn: 60_000 };
 /** The pause after a failure. It doubles, up to the interval. */
 const RETRY_MS = 60_000;
+/** A destination that does not list or store is tried at a steady pace, because writes are unprotected until it is back. */
+const OUTAGE = { actions: ["list the backups", "store a backup"], retryMs: 45_000 };
 /** During a pause, check the wall clock this often, because setting the clock forward can make a backup due. */
 const CLOCK_CHECK_MS = 30_000;
 /**
@@ -203,6 +205,8 @@ export class BackupSchedule {
         if (this.#waitedMs < UNAVAILABLE_TIMEOUT_MS) return POLL_MS;
       }
       onFailure(error);
+      if (error instanceof BackupError && OUTAGE.actions.includes(error.action))
+        return Math.min(OUTAGE.retryMs, intervalMs);
       // Old backups that cannot be removed must not delay the next one.
       const dueInMs = this.#dueAt - clock.date();
       this.#failures += 1;

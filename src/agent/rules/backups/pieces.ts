@@ -36,6 +36,8 @@ export interface Reach extends HistoryPoint {
   readonly isAtTarget?: boolean | undefined;
   /** Set if that next revision has arrived late, so that it may have been written before the target after all. */
   readonly doubt?: string | undefined;
+  /** Set if no piece is applied, and the backup's own writes after `revision` are left out. */
+  readonly isRewound?: boolean | undefined;
   /** Set if the cluster has since lost the end of this chain. */
   readonly rollback?: string | undefined;
   /** Why the chain cannot be followed any further, although it goes on. */
@@ -57,12 +59,19 @@ export function followChain<Piece extends ListedPiece>(
 ): { readonly pieces: readonly Piece[]; readonly reach: Reach } {
   const pieces: Piece[] = [];
   let reach = startReach(backup);
-  for (const piece of listed.toSorted((a, b) => a.firstRevision - b.firstRevision)) {
-    if (piece.revision <= reach.revision) continue;
+  const unique = new Map(listed.map((piece) => [piece.name, piece]));
+  const sorted = [...unique.values()]
+    .filter(({ revision }) => revision > backup.revision)
+    .toSorted((a, b) => a.firstRevision - b.firstRevision);
+  for (const [at, piece] of sorted.entries()) {
     if (piece.firstRevision > reach.revision + 1) {
       const problem = `the pieces with the revisions ${reach.revision + 1} to ${piece.firstRevision - 1} are missing`;
       return { pieces, reach: { ...reach, problem } };
     }
+    // One recorder never repeats a revision, and pieces of two recorders may belong to different histories.
+    const next = sorted[at + 1];
+    if (next !== undefined && next.firstRevision <= piece.revision)
+      return { pieces, reach: { ...reach, problem: `two pieces overlap at revision ${next.firstRevision}` } };
     pieces.push(piece);
     reach = extendReach(reach, piece);
   }

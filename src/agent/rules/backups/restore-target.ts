@@ -1,6 +1,6 @@
 /** Chooses the backup for the moment or the revision that an operator asks for, and says how close it gets. Pure. */
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import { comparePositions } from "../lineage.ts";
+import { comparePositions, toGeneration } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import {
   type AppliedPieces,
@@ -9,7 +9,7 @@ import {
   type RestoreTarget,
 } from "../recovery/recovery-request.ts";
 import { compareNewestFirst, findOriginal, MAY_BE_COPY } from "./backup-info.ts";
-import { getReach, type HistoryPoint } from "./pieces.ts";
+import { getReach, type HistoryPoint, startReach } from "./pieces.ts";
 
 /** Whether a write with this time and revision is too late for the target. */
 export function isAfterTarget(
@@ -55,7 +55,8 @@ export function listBefore<T extends ListedBackup>(backups: readonly T[], target
   // Ignore the milliseconds, because backups are listed with whole seconds. Only those from before a restore
   // have any.
   const early = backups.filter(
-    ({ time, revision }) => !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
+    ({ time, revision, reach }) =>
+      reach?.isRewound || !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
   );
   // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
   const compareHistories = (a: T, b: T): number =>
@@ -105,18 +106,44 @@ export function findBackup<T extends ListedBackup>(
       backup === lowest ||
       (backup.revision <= closest.revision && (lowest === undefined || getReach(backup).revision <= limit)),
   );
-  // A stopped member's backup can have a few writes beyond its revision, so avoid it for an exact revision.
-  const compareExactness = target.revision === undefined ? () => 0 : compareRegularFirst;
-  return usable.toSorted((a, b) => getRevision(b) - getRevision(a) || compareExactness(a, b))[0];
+  // For an exact revision, pieces are better than a rewound backup, which lacks ended leases and may be compacted.
+  const isSecondBest = ({ isOfStoppedMember, reach }: T): boolean =>
+    target.revision !== undefined && (isOfStoppedMember === true || reach?.isRewound === true);
+  return usable.toSorted(
+    (a, b) => getRevision(b) - getRevision(a) || Number(isSecondBest(a)) - Number(isSecondBest(b)),
+  )[0];
+}
+
+/**
+ * Returns the backups, with those marked that yield the target's revision if their later writes are left out. That is the
+ * cluster's next backup if no chain reaches the revision. It is also a stopped member's backup with that very revision,
+ * because the member's log can go beyond the revision in the name.
+ */
+export function markRewound(backups: readonly ListedBackup[], target: RestoreTarget): ListedBackup[] {
+  const { revision } = target;
+  if (revision === undefined) return [...backups];
+  const related = backups.filter((backup) => toGeneration(backup.revision) === toGeneration(revision));
+  const best = findBackup(related, target);
+  const isReached = best !== undefined && getReach(best).revision === revision;
+  const [next] = related
+    .filter(
+      (backup) => backup.revision > revision && (best === undefined || backup.clusterId === best.clusterId),
+    )
+    .toSorted((a, b) => a.revision - b.revision);
+  return backups.map((backup) => {
+    const isRewound =
+      (backup === next && !isReached) || (backup.isOfStoppedMember && backup.revision === revision);
+    return isRewound ? { ...backup, reach: { ...startReach(backup), revision, isRewound } } : backup;
+  });
 }
 
 function compareRegularFirst(a: ListedBackup, b: ListedBackup): number {
   return Number(a.isOfStoppedMember === true) - Number(b.isOfStoppedMember === true);
 }
 
-/** Returns undefined if a restore of the backup needs no piece. */
+/** Returns undefined if a restore uses the backup as it is. */
 export function getAppliedPieces({ revision, reach }: ListedBackup): AppliedPieces | undefined {
-  return reach === undefined || reach.revision === revision
+  return reach === undefined || (reach.revision === revision && !reach.isRewound)
     ? undefined
     : { revision: reach.revision, bytes: reach.bytes };
 }
@@ -143,8 +170,18 @@ export function isNamed(backup: ListedBackup, { time, revision }: RestoreTarget)
 
 /** Describes the state that a restore of the backup produces, such as `revision 812 (2026-01-31T08:09:00Z)`. */
 export function describeReach(backup: ListedBackup): string {
-  const origin = backup.isOfStoppedMember ? ", from a stopped member that may have been behind" : "";
-  return `revision ${getReach(backup).revision} (${formatTime(getReachTime(backup))}${origin})`;
+  const { revision } = getReach(backup);
+  const time = formatTime(getReachTime(backup));
+  if (backup.reach?.isRewound) return `revision ${revision} (before ${time})`;
+  return backup.isOfStoppedMember
+    ? `revision ${revision} or a little later (${time}, from a stopped member that may have been behind)`
+    : `revision ${revision} (${time})`;
+}
+
+/** Returns the words that follow "the backup of TIME", with their leading space. */
+export function describeChange(backup: ListedBackup): string {
+  if (backup.reach?.isRewound) return " without its later writes";
+  return getAppliedPieces(backup) === undefined ? "" : " with its pieces";
 }
 
 /**
@@ -193,8 +230,8 @@ function explainLimit(
     return `${limit}; the next backup is from after a restore or a recovery, so by your time this state may have been replaced`;
   const known = next?.revision ?? highest;
   if (known <= revision) return undefined;
-  const when = next === undefined ? "has" : `had by ${formatTime(next.time)}`;
-  return `${limit}, while the cluster ${when} reached revision ${known}`;
+  if (next === undefined) return `${limit}, while the cluster has reached revision ${known}`;
+  return `${limit}; the revisions ${revision + 1} to ${known} have no times, but --revision can take them from the backup of ${formatTime(next.time)}`;
 }
 
 /**

@@ -32,7 +32,8 @@ export function checkRestored(world: World, recovery: Recovery, backup: Backup, 
     world.states.add(time === undefined ? "recovered from pieces" : "restored pieces");
   if (last !== backup.last && typeof time === "number") world.states.add("restored pieces up to a time");
   if (last !== backup.last && revision !== undefined) world.states.add("restored pieces up to a revision");
-  const hasUnnamedWrites = backup.listed.isOfStoppedMember === true && last.revision > printedRevision;
+  const hasUnnamedWrites =
+    revision === undefined && backup.listed.isOfStoppedMember === true && last.revision > printedRevision;
   if (hasUnnamedWrites) world.reach("excused restore: writes under way");
   world.check(
     last.revision === printedRevision || hasUnnamedWrites,
@@ -40,9 +41,9 @@ export function checkRestored(world: World, recovery: Recovery, backup: Backup, 
     `the plan has printed revision ${printedRevision}, but the cluster starts from ${last.revision}`,
   );
   world.check(
-    revision === undefined || printedRevision <= revision,
+    revision === undefined || last.revision === revision,
     "restore-has-no-later-write",
-    `a restore to revision ${revision} includes ${printedRevision}`,
+    `a restore to revision ${revision} yields ${last.revision}`,
   );
   if (typeof time !== "number" || world.hasHadWrongClock) return;
   const lateMs = world.date - (world.time.now - last.writtenAtMs) - time;
@@ -58,6 +59,8 @@ export function checkListing(
 ): void {
   const best = target && findBackup(listed, target);
   if (target === undefined || best === undefined || !readsPieces) return;
+  // Only the restored data can show whether a rewound backup has the revision.
+  if (best.reach?.isRewound) return;
   const { revision } = getReach(best);
   if (best.reach?.problem !== undefined) world.states.add("chain found broken");
   // A backup's own time selects exactly that backup, although its first piece may begin within the same second.

@@ -437,3 +437,29 @@ test.for(["a piece", "everything"])("the next listing notices that %s was delete
     expect(await awaitChain(script)).not.toBe(first);
   })(),
 );
+
+test(
+  "a revision that a lost machine has not stored comes from the next backup",
+  scenario(async (script, cluster) => {
+    await script.lose((await awaitChain(script)).member.host);
+    await script.wait(5);
+    const { revision } = cluster.committed;
+    await awaitChain(script);
+    await script.becomeHealthy();
+    expect(await script.succeed({ ...LATEST, revision })).toContain("without its later writes");
+    expect(script.getLeader().data.cluster.recovery?.source?.last.revision).toBe(revision);
+  }),
+);
+
+test(
+  "a destination that is back after a long outage gets a backup within a minute",
+  scenario(async (script) => {
+    const { world, m1, wait } = script;
+    m1.conditions.add("bucketReadOnly");
+    m1.member?.exit(137);
+    await wait(500);
+    m1.conditions.clear();
+    await wait(60);
+    expect(world.bucket).toHaveLength(2);
+  }, ALONE),
+);

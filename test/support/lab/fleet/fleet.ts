@@ -263,10 +263,14 @@ export class Fleet {
     return JSON.parse(await this.#curl(host, "peer", "/members")) as ListedMember[];
   }
 
+  readMetrics(host: Host): Promise<string> {
+    return this.#curl(host, "client", "/metrics");
+  }
+
   findLeader(hosts: readonly Host[]): Promise<Host> {
     return eventually("there is a leader", async () => {
       for (const host of hosts)
-        if (/^etcd_server_is_leader 1/m.test(await this.#curl(host, "client", "/metrics"))) return host;
+        if (/^etcd_server_is_leader 1/m.test(await this.readMetrics(host))) return host;
       return undefined;
     });
   }

@@ -5,6 +5,7 @@ import { DirectoryDestination } from "#agent/backup/destination.ts";
 import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
 import { encodeLeaseRecord, encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-file.ts";
+import { chooseListed, getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
@@ -82,4 +83,16 @@ test("a revision that the pieces do not reach is an error", async () => {
 
 test("a guess never replaces a known TTL", async () => {
   expect((await fetchUpTo(7, true)).leases).toEqual(["9: 3600 s", "-7: 900 s"]);
+});
+
+test("a revision from a stopped member's backup has none of the later writes in that member's log", async () => {
+  const location = createTemporaryFolder();
+  const stored = new StoredChains(new DirectoryDestination(location));
+  const database = await createDatabase([{ put: buildPut("a") }, { put: buildPut("b") }]);
+  const backup = await stored.addBackup(2, { isOfStoppedMember: true }, database);
+  const target = { time: "latest", revision: 2 } as const;
+  const chosen = chooseListed(await stored.pieces.addReach([backup], { target }), target, location, "--time");
+  const file = join(location, "snapshot.db");
+  await fetchBackup({ location, keys: KEYS, name: chosen.name, file, reach: getAppliedPieces(chosen) });
+  expect((await checkSnapshot(file)).revision).toBe(2);
 });

@@ -91,6 +91,7 @@ describe("a chain ends before a piece that is", () => {
   };
   const FAULTS: readonly (readonly [string, (chain: Chain, name: string) => unknown, RegExp])[] = [
     ["missing", ({ files }, name) => files.delete(name), /revisions 21 to 30 are missing/],
+    ["overlapped", ({ stored, backup }) => stored.addPiece(backup, 30, 33), /overlap at revision 30/],
     ["changed", ({ files }, name) => files.get(name)?.fill(0, 60, 70), /-r21-r30-.* is damaged/],
     [
       "cut off",
@@ -196,17 +197,16 @@ test("a backup's own time needs no piece, but the earlier pieces remain a fallba
   expect(listed.map(({ reach }) => reach?.revision)).toEqual([undefined, 30]);
 });
 
-test("a moment between the end of a chain and the next backup is out of reach, unless the cluster was idle", async () => {
+test("a moment between the end of a chain and the next backup needs a revision, unless the cluster was idle", async () => {
   const [busy, idle] = await Promise.all([storeChain(), storeChain()]);
   await busy.stored.addBackup(60);
   await idle.stored.addBackup(40, { time: getArrival(60) });
   const target = { time: getArrival(50) };
   expect((await plan(busy.stored, target)).shortfall).toMatch(
-    /revision 40 .*by 2026-01-31T08:01:00Z.* revision 60$/,
+    /revision 40 .*revisions 41 to 60 have no times, but --revision .* 2026-01-31T08:01:00Z$/,
   );
-  expect((await plan(busy.stored, { ...LATEST, revision: 50 })).shortfall).toMatch(
-    /revision 40 .*not revision 50$/,
-  );
+  expect(await plan(busy.stored, { ...LATEST, revision: 50 })).toEqual({ from: 60, revision: 50 });
+  expect(await plan(busy.stored, { ...LATEST, revision: 40 })).toEqual({ from: 10, revision: 40 });
   expect((await plan(idle.stored, target)).shortfall).toBeUndefined();
 });
 
@@ -294,7 +294,7 @@ describe("the backup of a stopped member", () => {
     expect.soft(findContinuousRange(listed)?.to).toBe(getArrival(40));
     expect.soft(explainShortfall(chosen, listed, target, [58])).toMatch(/has reached revision 58$/);
     await stored.addBackup(60);
-    expect((await plan(stored, target)).shortfall).toMatch(/reached revision 60$/);
+    expect((await plan(stored, target)).shortfall).toMatch(/revisions 41 to 60 have no times/);
   });
 
   test.for([
@@ -405,7 +405,7 @@ test.for([2, 3])(
     const shortfall = expect.stringMatching(/revision 40 at .* only 15 at .* a disk was rolled back/);
     for (const target of [LATEST, { time: getArrival(70) }, { ...LATEST, revision: 30 }])
       expect(await plan(stored, target)).toEqual({ from: 15, revision: 15, shortfall });
-    expect(await plan(stored, { ...LATEST, revision: 12 })).toEqual({ from: 10, revision: 10, shortfall });
+    expect(await plan(stored, { ...LATEST, revision: 12 })).toEqual({ from: 15, revision: 12, shortfall });
     expect(await plan(stored, { time: getArrival(50) })).toEqual({ from: 10, revision: 40, shortfall });
     expect(await plan(stored, { time: getArrival(25) })).toEqual({ from: 10, revision: 25 });
   },

@@ -9,7 +9,11 @@ function makePiece(firstRevision: number, revision: number): ListedPiece {
 }
 
 /** Follows the pieces one revision at a time. */
-function findLastRevision(pieces: readonly ListedPiece[]): number {
+function findLastRevision(listed: readonly ListedPiece[]): number {
+  const later = listed.filter(({ revision }) => revision > BACKUP.revision);
+  const overlaps = (a: ListedPiece, b: ListedPiece): boolean =>
+    a !== b && a.firstRevision <= b.revision && b.firstRevision <= a.revision;
+  const pieces = later.filter((piece) => !later.some((other) => overlaps(piece, other)));
   const isStored = (wanted: number): boolean =>
     pieces.some(({ firstRevision, revision }) => firstRevision <= wanted && wanted <= revision);
   let last = BACKUP.revision;
@@ -17,7 +21,7 @@ function findLastRevision(pieces: readonly ListedPiece[]): number {
   return last;
 }
 
-test("any three pieces lead exactly to the last revision before a gap, and the gap is reported", () => {
+test("any three pieces lead exactly to the last revision before a gap or an overlap, which is reported", () => {
   const all = REVISIONS.flatMap((first, at) => REVISIONS.slice(at).map((last) => makePiece(first, last)));
   const chains = all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c])));
   const wrong = chains.find((listed) => {
