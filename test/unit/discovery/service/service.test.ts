@@ -733,9 +733,7 @@ test("a change that the store rejects fails only the later changes of the same t
   const b = (await create(first.discovery)).token;
   await first.discovery.close();
   new Database(join(first.folder, "registry.db"))
-    .exec(
-      "CREATE TRIGGER bug BEFORE INSERT ON members WHEN NEW.name = 'm2' BEGIN SELECT RAISE(ABORT, 'no'); END",
-    )
+    .exec("CREATE UNIQUE INDEX bug ON members (cluster) WHERE name IN ('m1', 'm2')")
     .close();
   const { discovery, store } = await setUp({}, first.folder);
   store.holding = true;
