@@ -81,7 +81,7 @@ export class MemberFailures {
     this.#endFailure();
   }
 
-  /** Forgets the failures and the recent crashes, because the next member has other data or another program. */
+  /** Forgets the failures and the recent crashes, because the next member may have other data or another program. */
   clear(): void {
     this.#hasServed = false;
     this.#crashedAtMs = [];

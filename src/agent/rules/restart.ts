@@ -116,7 +116,7 @@ function findRisk(planned: readonly MachineStatus[], view: ClusterStatus): Probl
 export const AWAIT_VOTER =
   "wait until `quorate status` shows that a new machine has become a voter, and run the command again";
 
-/** Whether a member is being replaced or added. A forced restart would then cause an outage that waiting avoids. */
+/** Whether there is a vacancy or a replacement under way. A forced restart would then cause an outage that waiting avoids. */
 export function isAwaitingVoter({ members, machines, size = 0 }: ClusterStatus): boolean {
   return listVoters(members).length < size || machines.some(({ activity }) => activity.leftMs !== undefined);
 }

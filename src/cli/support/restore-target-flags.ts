@@ -5,7 +5,7 @@ import { duration, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { printNote } from "./command.ts";
 
 /**
- * RFC 3339 §5.6, with optional seconds, and with the zones that `date`, journalctl and Go print. The zone is required,
+ * RFC 3339 §5.6, with optional seconds, and also with zones such as `UTC` and `+0100 CET`. The zone is required,
  * because a guess could be hours off.
  */
 const TIME =

@@ -115,8 +115,8 @@ export function findBackup<T extends ListedBackup>(
 }
 
 /**
- * Returns the backups, with those marked that yield the target's revision if their later writes are left out. That is the
- * cluster's next backup if no chain reaches the revision. It is also a stopped member's backup with that very revision,
+ * Marks the backups that must be rewound to the target's revision, and returns all backups. One such backup is the
+ * cluster's next backup if no chain reaches the revision. Another is a stopped member's backup with that very revision,
  * because the member's log can go beyond the revision in the name.
  */
 export function markRewound(backups: readonly ListedBackup[], target: RestoreTarget): ListedBackup[] {
