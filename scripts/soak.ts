@@ -3,7 +3,7 @@ import { boolean, choice, integer, list, text } from "#lib/flags/flags.ts";
 import { soakPublic } from "#test/rigs/attacks/public/soak.ts";
 import { soakNodes } from "#test/rigs/node-faults/soak.ts";
 import { soakRegistry } from "#test/rigs/registry-faults/launch.ts";
-import { soakFleets } from "#test/rigs/replacement/soak.ts";
+import { MEASUREMENTS, soakFleets } from "#test/rigs/replacement/soak.ts";
 import { QUORATE } from "#test/support/lab/binaries.ts";
 import { runScript } from "./run-main.ts";
 
@@ -16,7 +16,7 @@ const FLAGS = {
   },
   "The run": {
     of: choice(
-      "What to test; registry takes only --minutes and --seed, replacement, agent and backup only --only, upkeep all three, and public --minutes and its own flags",
+      "What to test; registry takes only --minutes and --seed, replacement and agent only --only, upkeep all three, backup --only, --measure and --quorate, and public --minutes and its own flags",
       ["nodes", "registry", "replacement", "agent", "backup", "upkeep", "public"],
       "nodes",
     ),
@@ -25,6 +25,8 @@ const FLAGS = {
       "",
       "NAME",
     ),
+    measure: list("What backup measures", { fallback: MEASUREMENTS, placeholder: "NAME" }),
+    quorate: text("The bin/quorate of another version, for backup or public", QUORATE, "FILE"),
     api: choice("What the load asks for", ["v2", "v3"], "v2"),
     story: choice(
       "What happens to them: see test/rigs/node-faults/v3/mixed-scenario.ts",
@@ -46,7 +48,6 @@ const FLAGS = {
       0,
       1_000_000,
     ),
-    quorate: text("Its bin/quorate, to attack another version", QUORATE, "FILE"),
     control: boolean("Judge delays against the same work at a second service that is not attacked"),
   },
 } as const;

@@ -3,7 +3,7 @@
  * and `--of backup` take measurements, and `--of upkeep` leaves it without an operator.
  */
 
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import {
   type EtcdBinaries,
   etcd34,
@@ -15,11 +15,19 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import { LOGS, runInLab } from "#test/support/lab/rig/run.ts";
+import { LOGS, type RunOptions, runInLab } from "#test/support/lab/rig/run.ts";
 import { seaweedfs } from "#test/support/lab/s3.ts";
+import { measureDurations } from "./backup/measure-durations.ts";
+import {
+  measureLossHoles,
+  measurePartitionHoles,
+  measureRestartHoles,
+  measureShutdown,
+} from "./backup/measure-holes.ts";
+import { measurePieces } from "./backup/measure-pieces.ts";
+import { measureSize } from "./backup/measure-size.ts";
 import { describeLifecycle, type LifecycleOptions, runLifecycle } from "./lifecycle.ts";
 import { measureAgent } from "./measure-agent.ts";
-import { measurePieces } from "./measure-pieces.ts";
 import { UpkeepSoak } from "./upkeep/upkeep-soak.ts";
 
 const WRITE_PAUSE_MS = 100;
@@ -39,12 +47,26 @@ const MATRIX: readonly (readonly [name: string, needs: readonly Found<EtcdBinari
 
 const MAIN_RUNS = ["etcd 3.5", "etcd 3.7", "quorate"];
 
+const BACKUP_MEASUREMENTS = {
+  restart: measureRestartHoles,
+  partition: measurePartitionHoles,
+  loss: measureLossHoles,
+  shutdown: measureShutdown,
+  size: measureSize,
+  durations: measureDurations,
+  pieces: measurePieces,
+};
+export const MEASUREMENTS = Object.keys(BACKUP_MEASUREMENTS);
+
 interface SoakOptions {
   /** The name of one run, or empty for all. */
   readonly only: string;
   /** Only upkeep uses the time and the seed. */
   readonly minutes: number;
   readonly seed: number;
+  /** Only backup uses the names of its measurements, and another version's bin/quorate. */
+  readonly measure: readonly string[];
+  readonly quorate: string;
 }
 
 /** Returns whether all runs have passed, and false if nothing could run. */
@@ -73,15 +95,33 @@ export async function soakFleets(
     const work = async (lab: Lab): Promise<void> => {
       if (subject === "replacement") await checkLifecycle(lab, { kinds, isSecure });
       else if (subject === "upkeep") for (const kind of kinds) await checkUpkeep(lab, kind, options);
-      else if (subject === "backup") for (const kind of kinds) await measurePieces(lab, kind);
       else for (const kind of kinds) await measureAgent(lab, kind, isSecure);
     };
     console.log(`\n${name}`);
     const again = `npm run soak -- --of ${subject} --only '${name}'${more}`;
-    passed.push(await runInLab({ logs: join(LOGS, name), again }, work));
+    const run = { logs: join(LOGS, name), again };
+    if (subject === "backup")
+      for (const kind of kinds) passed.push(...(await measureBackups(kind, run, options)));
+    else passed.push(await runInLab(run, work));
   }
   if (passed.length === 0) console.log(`nothing ran; the runs are: ${runs.map(([name]) => name).join(", ")}`);
   return passed.length > 0 && passed.every(Boolean);
+}
+
+/** Gives each measurement a lab of its own, and returns whether each has passed. */
+async function measureBackups(
+  kind: EtcdBinaries,
+  { logs, again }: Required<RunOptions>,
+  options: SoakOptions,
+): Promise<readonly boolean[]> {
+  const quorate = resolve(options.quorate);
+  const passed: boolean[] = [];
+  for (const [name, measure] of Object.entries(BACKUP_MEASUREMENTS)) {
+    if (!options.measure.includes(name)) continue;
+    const run = { logs: join(logs, name), again: `${again} --measure ${name} --quorate ${quorate}` };
+    passed.push(await runInLab(run, (lab) => measure(lab, { kind, quorate })));
+  }
+  return passed;
 }
 
 async function checkLifecycle(

@@ -43,6 +43,8 @@ export interface FleetOptions {
   readonly hasNamespaces?: boolean;
   /** Whether some machine is always busy with a backup, so that `settle` must allow the agents' job processes. */
   readonly allowsJobs?: boolean;
+  /** Another version's bin/quorate, for the service, the machines and the operator. */
+  readonly quorate?: string;
   /** A service that already runs, for machines on loopback. */
   readonly service?: Quorate;
   /** A join URL of that service. */
@@ -79,6 +81,7 @@ export class Fleet {
   image: Settings = {};
   readonly #lab: Lab;
   readonly #kind: EtcdBinaries;
+  readonly #quorate: string;
   readonly #options: FleetOptions;
   readonly #network: string;
   #authorities: Record<"client" | "peer", OwnAuthority> | undefined;
@@ -92,6 +95,7 @@ export class Fleet {
   ) {
     this.#lab = lab;
     this.#kind = kind;
+    this.#quorate = options.quorate ?? QUORATE;
     this.#options = options;
     this.#network = options.hasNamespaces ? "10.0.1" : `127.${randomInt(1, 255)}.${randomInt(256)}`;
     this.hub = hub;
@@ -109,7 +113,8 @@ export class Fleet {
   static async open(lab: Lab, kind: EtcdBinaries, size: number, options: FleetOptions = {}): Promise<Fleet> {
     const hub = options.hasNamespaces ? await openHubInLab(lab) : HERE;
     const inHub = { place: hub, host: CLIENT_ADDRESS, port: 8087, dns: `${CLIENT_ADDRESS}:53` };
-    const service = options.service ?? (await Quorate.start(lab, options.hasNamespaces ? inHub : {}));
+    const serviceOptions = { binary: options.quorate ?? QUORATE, ...(options.hasNamespaces && inHub) };
+    const service = options.service ?? (await Quorate.start(lab, serviceOptions));
     const joinUrl = options.joinUrl ?? (await service.newSignedToken(size));
     const domain = await service.fetchDomain(joinUrl);
     const fleet = new Fleet(lab, kind, options, { hub, service, joinUrl, domain });
@@ -127,6 +132,7 @@ export class Fleet {
     const common: HostSettings = {
       name: `infra${this.#hosts + 1}`,
       kind: this.#kind,
+      quorate: this.#quorate,
       env: { QUORATE_JOIN_URL: this.joinUrl, ...this.credentials },
       ...(this.tls !== "derived" && explicit),
     };
@@ -182,7 +188,7 @@ export class Fleet {
   /** Runs `quorate` with only the join URL and these variables, which may replace it. */
   operateWith(variables: Variables, command: string, ...flags: readonly string[]): Promise<Finished> {
     const env = { QUORATE_JOIN_URL: this.joinUrl, ...variables };
-    return this.#lab.run(QUORATE, [...command.split(" "), ...flags], { place: this.hub, env });
+    return this.#lab.run(this.#quorate, [...command.split(" "), ...flags], { place: this.hub, env });
   }
 
   /** Like `operate`, but the command must succeed. Returns its output. */
@@ -194,7 +200,7 @@ export class Fleet {
 
   /** Like `operate`, but returns while the command runs. */
   startCommand(...args: readonly string[]): Program {
-    return this.#lab.start(args.join(" "), QUORATE, args, { place: this.hub, env: this.operatorEnv });
+    return this.#lab.start(args.join(" "), this.#quorate, args, { place: this.hub, env: this.operatorEnv });
   }
 
   get operatorEnv(): Variables {

@@ -16,6 +16,7 @@ import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { KV } from "#wire/proto/gen/rpc.ts";
+import { type Programs, printRow } from "./busy-cluster.ts";
 
 const PIECE_MS = 10_000;
 const VALUE = "v".repeat(256);
@@ -26,11 +27,7 @@ const HOUR = { pieces: 360, writes: 1000, keys: 10_000 };
 /** etcd allows 128 operations in a transaction. */
 const MILLION = { transactions: 8000, keys: 125 };
 
-function printRow(event: string, value: number, unit: string): void {
-  console.log(`${event.padEnd(64)}${value.toFixed(unit === "x" ? 2 : 1).padStart(8)} ${unit}`);
-}
-
-export async function measurePieces(lab: Lab, kind: EtcdBinaries): Promise<void> {
+export async function measurePieces(lab: Lab, { kind }: Programs): Promise<void> {
   await measureLoss(lab, kind);
   await measureRate(lab, kind);
   await measureApplying(lab, kind);
@@ -112,7 +109,7 @@ async function measureRate(lab: Lab, kind: EtcdBinaries): Promise<void> {
     printRow("with the watch", watched, "");
     ratios.push(watched / without);
   }
-  printRow("the median rate with the watch, against without", computeMedian(ratios), "x");
+  printRow("the median rate with the watch, against without", computeMedian(ratios), "x", 2);
   await member.program.stop("SIGKILL");
 }
 
