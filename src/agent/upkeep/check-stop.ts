@@ -9,8 +9,11 @@ import type { MachineStatus } from "../rules/machine-status.ts";
 
 /** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
 const RESPONSE_TIMEOUT_MS = 2000;
-/** How long a lagging voter gets to apply the entries that another voter had already applied. */
-const CATCH_UP_MS = 500;
+/**
+ * The pauses in which a lagging voter must apply the entries that another voter had already applied. The first is short,
+ * because under load some voter is always a moment behind.
+ */
+const CATCH_UP_PAUSES_MS = [50, 450];
 
 /**
  * Decides whether one more machine may stop. If a voter is only lagging, it waits briefly and asks again.
@@ -22,10 +25,13 @@ export async function checkStop(
   signal: AbortSignal,
   assess = assessStop,
 ): Promise<Readiness> {
-  const verdict = assess(await queryMembers(local, signal));
-  if (verdict.awaitedIndex === undefined) return verdict;
-  await local.machine.clock(signal).sleep(CATCH_UP_MS);
-  return assess(await queryMembers(local, signal), verdict.awaitedIndex);
+  let verdict = assess(await queryMembers(local, signal));
+  for (const pauseMs of CATCH_UP_PAUSES_MS) {
+    if (verdict.awaitedIndex === undefined) break;
+    await local.machine.clock(signal).sleep(pauseMs);
+    verdict = assess(await queryMembers(local, signal), verdict.awaitedIndex);
+  }
+  return verdict;
 }
 
 async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
