@@ -47,6 +47,8 @@ export interface BackupKeeper {
 export interface AgentContext {
   readonly machine: Machine;
   readonly token: TokenReader;
+  /** Undefined until the machine's first member has created its data. */
+  readonly data: MachineStatus["data"];
   readonly addresses: Pick<AddressBook, "withPort">;
   readonly backups: BackupKeeper;
   /** Queries the agent of a member. For this machine's own member, it does not use the network. */

@@ -23,9 +23,10 @@ import type { Clock, ClusterLocation } from "../machine.ts";
 import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
 import { HealthWatch } from "../rules/health/health-watch.ts";
-import { hasLeader, type MemberIds } from "../rules/machine-status.ts";
+import { hasLeader, type MemberIds, type MemberStatus } from "../rules/machine-status.ts";
 import { hasMoved } from "../rules/members.ts";
 import { isMovedLearner } from "../rules/membership/decide-restart.ts";
+import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
@@ -64,6 +65,7 @@ interface ListedMember {
   readonly identity: MemberIds;
   readonly location: ClusterLocation;
   readonly own: ReportedMember;
+  readonly status: MemberStatus | undefined;
 }
 
 /** Runs until the signal aborts, and then clears its faults. Never rejects, because the member must keep running. */
@@ -91,8 +93,12 @@ class UpkeepRun {
     const io = this.#io;
     const { token, machine } = this.#context;
     const stopped = new Promise((resolve) => this.#signal.addEventListener("abort", resolve, { once: true }));
+    const isFirstStart = this.#context.data === undefined;
+    const startMs = this.#clock.now();
     await this.#retry("check whether this member votes", async () => {
       const started = await this.#awaitStart();
+      const ranMs = this.#clock.now() - startMs;
+      if (isFirstStart && canRestartEarly(started, ranMs)) return this.#context.restartWithQuota();
       const { identity, location } = started;
       // Do not await the reporters. A request to the service outlives the signal, and a slow service must not delay the
       // member's stop.
@@ -204,6 +210,7 @@ class UpkeepRun {
         identity,
         location: { id: identity.clusterId, peerUrls },
         own,
+        status: status?.member,
       },
     };
   }
@@ -307,6 +314,21 @@ class UpkeepRun {
     const reporter = { token, memory: token.memory, readCluster, watch, lineage, date };
     return keepReporting(reporter, sleep, logger, onFault);
   }
+}
+
+/** etcd waits this long for the entry that publishes its client URLs, and then sends it again. */
+const PUBLISH_TIMEOUT_MS = 7000;
+
+/**
+ * Whether a new learner that lists its own client URLs may get its quota back, although it does not serve yet. If those
+ * URLs have arrived inside a snapshot, it has caught up, and only waits for etcd's timeout. It has no metrics, so the size
+ * of its files has to do.
+ */
+function canRestartEarly({ own, status }: ListedMember, ranMs: number): boolean {
+  // After a slower start, it may still have many writes to apply.
+  if (ranMs >= PUBLISH_TIMEOUT_MS) return false;
+  if (!own.isLearner || status?.role !== "starting" || status.snapshotBytes === undefined) return false;
+  return needsQuotaBack({ ...status, dbBytes: status.snapshotBytes });
 }
 
 const HEALING_RETRY_MS = { quick: 5000, slow: 60_000 };

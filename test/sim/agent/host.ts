@@ -21,6 +21,7 @@ import type { World } from "./world.ts";
  * `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected.
  * `crashesLater`: the member talks to its peers for some seconds, but applies nothing and then crashes.
  * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
+ * `missesPublish`: as a new member, it lists its client URLs but does not serve, like an etcd that waits for its timeout.
  * `hangs`: it neither sends nor receives, but its ports answer, and it goes on claiming its last role.
  * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing.
  * `watchFails`: a chain cannot connect to the member. `chainCrashes`: a chain dies before it stores its next piece.
@@ -36,6 +37,7 @@ export type Condition =
   | "hidesVersion"
   | "crashesLater"
   | "needsSnapshot"
+  | "missesPublish"
   | "diskFull"
   | "littleSpace"
   | "littleWalSpace"

@@ -110,13 +110,14 @@ export class EtcdMember implements MemberProcess {
         fault: { problem: "its certificate has expired", advice: "renew it" },
       };
     const isAdvancing = !this.serves && this.host.world.time.now - this.#startedAtMs < START_MS;
-    if (!this.isReady)
+    const awaitsTimeout = this.isNew && this.host.has("missesPublish");
+    if (!this.isReady || awaitsTimeout)
       return {
         role: "starting",
         serves: false,
         isAdvancing,
         cluster: list,
-        snapshotBytes: this.#snapshotBytes,
+        snapshotBytes: awaitsTimeout ? this.data.dbBytes : this.#snapshotBytes,
       };
     const otherRole = this.leader === undefined ? "no-leader" : "follower";
     return {

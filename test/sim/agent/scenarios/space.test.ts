@@ -153,6 +153,59 @@ test(
 );
 
 test(
+  "a newcomer gets its quota and its vote without waiting for etcd to publish it a second time",
+  scenario(
+    async ({ world, m3, lose, wait }, cluster) => {
+      await lose(m3);
+      const host = world.addHost().powerOn();
+      host.conditions.add("missesPublish");
+      while (host.member === undefined) await wait(0.1);
+      await wait(4);
+      expect(listVoters(cluster.committed).map(({ name }) => name)).toContain(host.name);
+      expect(host.member).toMatchObject({ quotaBytes: 10_000_000 });
+    },
+    { quotaBytes: 10_000_000 },
+  ),
+);
+
+test(
+  "a newcomer whose file is too large does not get its quota while it waits to be published",
+  scenario(async ({ world, m3, lose, wait }) => {
+    await wait(60);
+    await lose(m3);
+    const host = world.addHost().powerOn();
+    host.conditions.add("missesPublish");
+    while (host.member === undefined) await wait(0.1);
+    await wait(4);
+    expect(host.member?.data.dbBytes).toBeGreaterThan(QUOTA.quotaBytes);
+    expect(host.member).toMatchObject({ quotaBytes: undefined });
+    // After a reboot, it lists its client URLs before it has caught up.
+    host.powerOff().powerOn();
+    await wait(4);
+    expect(host.member).toMatchObject({ quotaBytes: undefined });
+    host.conditions.clear();
+  }, QUOTA),
+);
+
+test(
+  "a newcomer whose start was slow does not get its quota before it serves, because it may be far behind",
+  scenario(
+    async ({ world, m3, lose, wait }) => {
+      await lose(m3);
+      const host = world.addHost().powerOn();
+      host.conditions.add("missesPublish").add("needsSnapshot");
+      while (host.member === undefined) await wait(0.1);
+      await wait(8);
+      host.conditions.delete("needsSnapshot");
+      await wait(4);
+      expect(host.member).toMatchObject({ isReady: true, quotaBytes: undefined });
+      host.conditions.clear();
+    },
+    { quotaBytes: 10_000_000 },
+  ),
+);
+
+test(
   "a cluster that turns out to be corrupt during the compaction keeps its NOSPACE alarm",
   scenario(async ({ world, getLeader, wait }, cluster) => {
     await wait(20);
