@@ -21,9 +21,9 @@ export interface BackupFormat {
 }
 
 const TIME = /(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d{3})?)Z/;
-const POSITION = /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})-/;
-const STOPPED_MARK = "-stopped";
-const MAC_DIGITS = 32;
+const CLUSTER_FIELDS =
+  /Z-g(\d{1,16})-r(\d{1,16})(?:-t(\d{1,16})-i(\d{1,16}))?-([0-9a-f]{1,16})(-stopped)?(?:-z(\d{1,15}))?-/;
+const MAC_BYTES = 16;
 
 export interface BackupKeys extends NonNullable<BackupOrigin["keys"]> {
   readonly previous?: BackupKeys | undefined;
@@ -41,8 +41,8 @@ export function deriveBackupKeys(key: TokenKey): BackupKeys {
 
 /**
  * Creates the format of encrypted backups, which are named
- * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER[-stopped]-MAC.backup`. The MAC lets a reader trust a
- * listing without downloading the files.
+ * `KIND-TOKEN-TIME-gGENERATION-rREVISION-tTERM-iINDEX-CLUSTER[-stopped][-zBYTES]-MAC.backup`. The MAC lets a
+ * reader trust a listing without downloading the files.
  */
 export function createEncryptedFormat(
   key: TokenKey | BackupKeys,
@@ -52,12 +52,15 @@ export function createEncryptedFormat(
   const keys = "derive" in key ? deriveBackupKeys(key) : key;
   const contentKey = Buffer.from(keys.content, "hex");
   const formatName = (info: BackupInfo): string => {
-    const { time, generation, revision, lastEntry, clusterId } = info;
+    const { time, generation, revision, lastEntry, clusterId, uncompressedBytes } = info;
     // A term of 0 means that the position in the log is unknown.
     const entry = lastEntry.term === 0 ? "" : `-t${lastEntry.term}-i${lastEntry.index}`;
     const position = kind === "cluster" ? `-g${generation}-r${revision}${entry}-${clusterId}` : "";
-    const mark = info.isOfStoppedMember ? STOPPED_MARK : "";
-    return `${signName(keys, prefix + formatTimestamp(time) + position + mark)}.backup`;
+    const mark = info.isOfStoppedMember ? "-stopped" : "";
+    const text = prefix + formatTimestamp(time) + position + mark;
+    if (uncompressedBytes === undefined) return `${signName(keys, text)}.backup`;
+    // The shorter encoding makes room for the size, because rclone's `crypt` allows no more than 143 characters.
+    return `${signName(keys, `${text}-z${uncompressedBytes}`, "base64url")}.backup`;
   };
   return {
     prefix,
@@ -79,9 +82,9 @@ export const PLAIN_FORMAT: BackupFormat = {
 };
 
 /** Appends a hyphen and the text's MAC. */
-export function signName(keys: BackupKeys, text: string): string {
-  const mac = createHmac("sha256", Buffer.from(keys.name, "hex")).update(text).digest("hex");
-  return `${text}-${mac.slice(0, MAC_DIGITS)}`;
+export function signName(keys: BackupKeys, text: string, encoding: "hex" | "base64url" = "hex"): string {
+  const mac = createHmac("sha256", Buffer.from(keys.name, "hex")).update(text).digest();
+  return `${text}-${mac.toString(encoding, 0, MAC_BYTES)}`;
 }
 
 /** Compares two names in constant time, because they contain a MAC. */
@@ -105,7 +108,8 @@ export function parseTimestamp(text: string): number {
 function parseName(name: string, formatName: BackupFormat["formatName"]): BackupInfo | undefined {
   const time = parseTimestamp(name);
   if (Number.isNaN(time)) return undefined;
-  const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0"] = POSITION.exec(name) ?? [];
+  const [, generation = 0, revision = 0, term = 0, index = 0, clusterId = "0", stopped, bytes] =
+    CLUSTER_FIELDS.exec(name) ?? [];
   const lastEntry = { term: Number(term), index: Number(index) };
   const info = {
     time,
@@ -113,7 +117,8 @@ function parseName(name: string, formatName: BackupFormat["formatName"]): Backup
     generation: Number(generation),
     revision: Number(revision),
     lastEntry,
-    ...(name.includes(STOPPED_MARK) && { isOfStoppedMember: true }),
+    ...(stopped !== undefined && { isOfStoppedMember: true }),
+    ...(bytes !== undefined && { uncompressedBytes: Number(bytes) }),
   };
   return isSameName(name, formatName(info)) ? info : undefined;
 }

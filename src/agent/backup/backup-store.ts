@@ -13,6 +13,7 @@ import { BackupError } from "../rules/backups/backup-status.ts";
 import type { PrunedBackups } from "../rules/backups/pieces.ts";
 import { type RetentionFacts, selectExpired } from "../rules/backups/retention.ts";
 import { type BackupFormat, type BackupKeys, createEncryptedFormat } from "./backup-format.ts";
+import { compress, decompress } from "./compression.ts";
 import { type Chunks, type Destination, DirectoryDestination, type StoredFile } from "./destination.ts";
 import { RcloneDestination } from "./rclone-destination.ts";
 
@@ -66,13 +67,18 @@ export class BackupStore {
     return name;
   }
 
-  /** Stores a backup, reads it back, and checks that the destination lists it. */
+  /**
+   * Stores a backup, reads it back, and checks that the destination lists it. It is compressed if `info` has its
+   * `uncompressedBytes`.
+   */
   async add(info: BackupInfo, plain: Chunks): Promise<Backup> {
     const name = this.#format.formatName(info);
     const sent = createHash("sha256");
     const stored = createHash("sha256");
+    const hashed = updateHash(plain, sent);
+    const content = info.uncompressedBytes === undefined ? hashed : compress(hashed);
     await this.#runStep("store a backup", () =>
-      this.#destination.put(name, this.#format.seal(name, updateHash(plain, sent))),
+      this.#destination.put(name, this.#format.seal(name, content)),
     );
     await this.#runStep("read the new backup back", async () => {
       try {
@@ -192,7 +198,10 @@ export class BackupStore {
   }
 
   #read(name: string): Chunks {
-    return this.#chooseFormat(name).open(name, this.#destination.get(name));
+    const format = this.#chooseFormat(name);
+    const content = format.open(name, this.#destination.get(name));
+    const bytes = format.parse(name)?.uncompressedBytes;
+    return bytes === undefined ? content : decompress(content, bytes);
   }
 
   #runStep<T>(action: string, work: () => Promise<T>): Promise<T> {

@@ -276,8 +276,10 @@ export interface ListedBackup {
   readonly revision: number;
   /** The backup has every write up to this entry. */
   readonly lastEntry: LogPosition;
-  /** See `BackupInfo`. */
+  /** See `BackupInfo` for both. */
   readonly isOfStoppedMember?: boolean | undefined;
+  readonly uncompressedBytes?: number | undefined;
+  /** The size of the stored file. */
   readonly bytes: number;
   /** How far its pieces lead. Only set if it has any, and if the listing was asked for them. */
   readonly reach?: Reach | undefined;

@@ -293,6 +293,7 @@ export const LISTED_BACKUP = defineObject<ListedBackup>({
   revision: COUNT,
   lastEntry: LOG_POSITION,
   isOfStoppedMember: v.optional(v.boolean()),
+  uncompressedBytes: v.optional(COUNT),
   bytes: COUNT,
   reach: v.optional(REACH),
 });

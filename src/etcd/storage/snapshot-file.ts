@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import { RefusedError } from "#lib/errors.ts";
 
-const HASH_BYTES = 32;
+export const HASH_BYTES = 32;
 const SECTOR_BYTES = 512;
 
 /**

@@ -1,6 +1,7 @@
 /** Fuzzes the names and contents that a backup destination returns. Any change is rejected, and yields no wrong byte. */
 import { deepStrictEqual, ok, strictEqual } from "node:assert";
 import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
+import { compress, decompress } from "#agent/backup/compression.ts";
 import {
   formatPieceName,
   parseChain,
@@ -30,6 +31,7 @@ export async function fuzzBackups(seed: number): Promise<number> {
       lastEntry: { term: random.between(1, 99), index: random.below(2 ** 30) },
       generation: random.between(1, 12),
       revision: random.pick([0, random.below(2 ** 30), Number.MAX_SAFE_INTEGER]),
+      ...(random.chance(500) && { uncompressedBytes: random.below(2 ** 30) }),
     };
     const name = FORMAT.formatName(info);
     deepStrictEqual(FORMAT.parse(name), info);
@@ -41,6 +43,7 @@ export async function fuzzBackups(seed: number): Promise<number> {
     }
 
     fuzzPieces(random, info);
+    await fuzzCompression(random, Buffer.alloc(random.below(SEGMENT), name));
 
     const plain = Buffer.alloc(Math.max(0, random.below(3) * SEGMENT + random.between(-90, 90)), name);
     const sealed = await collectBytes(FORMAT.seal(name, [plain]));
@@ -61,6 +64,21 @@ export async function fuzzBackups(seed: number): Promise<number> {
     }
   }
   return BACKUPS * (2 * NAMES + CONTENTS);
+}
+
+/** Only a holder of the secret could store such content. It may be rejected, but must never exceed its size. */
+async function fuzzCompression(random: Random, plain: Buffer): Promise<void> {
+  const compressed = await collectBytes(compress([plain]));
+  for (let step = 0; step < CONTENTS; step += 1) {
+    let bytes = 0;
+    try {
+      for await (const chunk of decompress([damage(random, compressed)], plain.length)) bytes += chunk.length;
+      strictEqual(bytes, plain.length);
+    } catch (error) {
+      if (!hasCode(error, "backup_damaged")) throw error;
+      ok(bytes <= plain.length);
+    }
+  }
 }
 
 function fuzzPieces(random: Random, backup: BackupInfo): void {

@@ -3,7 +3,7 @@
  * because it may be another cluster's.
  */
 
-import { rmSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createAbortableClock, withConnection } from "#agent/abort.ts";
@@ -71,7 +71,8 @@ export async function backUpRunning(
   const store = await openStore(input);
   // Do not let a backup appear before its time, because a restore to the present would pass it over.
   await sleep(Math.min(Math.max(0, time - Date.now()), 1000));
-  return store.add({ ...info, time, revision, lastEntry }, readFileChunks(file));
+  const uncompressedBytes = statSync(file).size;
+  return store.add({ ...info, time, revision, lastEntry, uncompressedBytes }, readFileChunks(file));
 }
 
 async function takeSnapshot(

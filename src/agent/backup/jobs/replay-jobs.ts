@@ -1,5 +1,6 @@
 /** The jobs that replay a stopped member's log: to back it up before a restore, and to build a new cluster from it. */
 import { createHash } from "node:crypto";
+import { statSync } from "node:fs";
 import type { BuildOptions } from "#agent/machine.ts";
 import type { DataLocation } from "#agent/member/data/data-location.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
@@ -7,6 +8,7 @@ import { replayLog } from "#agent/member/data/replay-log.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/membership/join-record.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd/data-dir/restore-member.ts";
+import { HASH_BYTES } from "#etcd/storage/snapshot-file.ts";
 import { readMetadata } from "#etcd/wal/contents.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
@@ -35,7 +37,8 @@ export async function backUpStopped(input: StoppedBackupInput): Promise<string> 
   return replayLog(data, workFolder, (path, lastEntry) => {
     const clusterId = formatId(readMetadata(getDataPaths(data).wal).clusterId);
     const info = { time: Date.now(), clusterId, generation, revision, lastEntry, isOfStoppedMember: true };
-    return store.save(info, readAsSnapshot(path), "all");
+    const uncompressedBytes = statSync(path).size + HASH_BYTES;
+    return store.save({ ...info, uncompressedBytes }, readAsSnapshot(path), "all");
   });
 }
 

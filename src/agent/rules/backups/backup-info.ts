@@ -25,6 +25,8 @@ export interface BackupInfo {
    * this member may have been down or cut off for days, so the backup can lack writes from long before its `time`.
    */
   readonly isOfStoppedMember?: boolean | undefined;
+  /** The size of the snapshot, if the backup is compressed. Those of version 0.5 and of the registry are not. */
+  readonly uncompressedBytes?: number | undefined;
 }
 
 /** Placeholders for a backup of the registry, which only has a time. */

@@ -59,7 +59,7 @@ export function listBackupSources(machines: readonly AnsweringMachine[]): readon
     (machine.backups?.found ?? [])
       .filter(({ name }) => !damaged.has(name))
       .map((backup) => {
-        const { clusterId, generation, bytes, reach } = backup;
+        const { clusterId, generation, bytes, uncompressedBytes = bytes, reach } = backup;
         const { lastEntry, revision } = getReach(backup);
         return {
           machine,
@@ -68,7 +68,7 @@ export function listBackupSources(machines: readonly AnsweringMachine[]): readon
           generation,
           lastEntry,
           revision,
-          bytes: bytes + (reach?.bytes ?? 0),
+          bytes: uncompressedBytes + (reach?.bytes ?? 0),
         };
       }),
   );

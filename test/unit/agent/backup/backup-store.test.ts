@@ -1,12 +1,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { constants, zstdCompressSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { type BackupInfo, NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
-import { MemoryDestination } from "./memory-destination.ts";
+import { collectBytes, MemoryDestination } from "./memory-destination.ts";
 
 const FORMAT = createEncryptedFormat(new TokenKey("1".repeat(64)));
 const info = (revision: number, generation = 1, time = 1e12): BackupInfo => ({
@@ -180,4 +181,69 @@ test("a backup that the destination does not list has failed, and removes no old
   };
   await expect(save(info(3), 1)).rejects.toThrow("cannot find the new backup");
   expect([...files.keys()].slice(0, 2)).toEqual(older);
+});
+
+const SNAPSHOT = Buffer.alloc(3_000_000, "secret data");
+const COMPRESSED: BackupInfo = { ...info(7), uncompressedBytes: SNAPSHOT.length };
+
+test("a compressed backup is listed with both of its sizes, and comes back unchanged", async () => {
+  const { store } = open();
+  const { name, bytes, uncompressedBytes } = await store.add(COMPRESSED, [SNAPSHOT]);
+  expect(bytes).toBeLessThan(1000);
+  expect(uncompressedBytes).toBe(SNAPSHOT.length);
+  const file = join(createTemporaryFolder(), "snapshot.db");
+  await store.download(name, file);
+  expect(readFileSync(file).equals(SNAPSHOT)).toBe(true);
+});
+
+test("a destination can neither change nor remove the size in a backup's name", () => {
+  const name = FORMAT.formatName(COMPRESSED);
+  expect(FORMAT.parse(name)).toEqual(COMPRESSED);
+  for (const size of ["-z3", ""]) expect(FORMAT.parse(name.replace("-z3000000", size))).toBeUndefined();
+});
+
+test("the name of a large, recovered cluster's backup fits on a crypt remote of rclone", () => {
+  const name = FORMAT.formatName({
+    ...info(2_000_000_000_000, 2),
+    clusterId: "f".repeat(16),
+    lastEntry: { term: 99, index: 99_999_999 },
+    isOfStoppedMember: true,
+    uncompressedBytes: 8_000_000_000,
+  });
+  expect(name.length).toBeLessThanOrEqual(143);
+});
+
+const LARGE_WINDOW = { params: { [constants.ZSTD_c_windowLog]: 27 } };
+
+// Only a holder of the secret could store such files.
+test.for([
+  ["is not compressed", () => SNAPSHOT, "cannot be decompressed"],
+  ["is cut off", () => zstdCompressSync(SNAPSHOT).subarray(0, -3), "is damaged"],
+  ["is too short", () => zstdCompressSync(SNAPSHOT.subarray(1)), "does not have the 3000000 bytes"],
+  ["is far too long", () => zstdCompressSync(Buffer.alloc(50_000_000)), "does not have the 3000000 bytes"],
+  [
+    "asks for a huge window",
+    () => zstdCompressSync(Buffer.alloc(20_000_000), LARGE_WINDOW),
+    "too much memory",
+  ],
+] as const)("a compressed backup whose content %s counts as damaged", async ([, createContent, reason]) => {
+  const { files, store } = open();
+  const name = FORMAT.formatName(COMPRESSED);
+  files.set(name, await collectBytes(FORMAT.seal(name, [createContent()])));
+  const folder = createTemporaryFolder();
+  await expect(store.download(name, join(folder, "snapshot.db"))).rejects.toMatchObject({
+    code: "backup_damaged",
+    message: expect.stringContaining(reason) as string,
+  });
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a compressed backup tells a failure of the destination from a changed file", async () => {
+  const { files, store } = open();
+  const { name } = await store.add(COMPRESSED, [SNAPSHOT]);
+  const file = join(createTemporaryFolder(), "snapshot.db");
+  files.get(name)?.fill(1, 50, 60);
+  await expect(store.download(name, file)).rejects.toThrow("is damaged: its segment 1 was changed");
+  files.delete(name);
+  await expect(store.download(name, file)).rejects.toMatchObject({ code: "backup_failed" });
 });

@@ -262,6 +262,14 @@ describe("a recovery stops", () => {
     expect(decideWith(131e6 - 1).type).toBe("no-room");
     expect(decideWith(131e6).type).toBe("plan");
   });
+
+  it("if there is room for a compressed backup, but not for its snapshot", () => {
+    const backups = listBackups(makeBackup(100, { bytes: 1e6, uncompressedBytes: 100e6 }));
+    expect(decide([makeMachine(1, { ...backups, freeBytes: 200e6 })], { time: "latest" })).toMatchObject({
+      type: "no-room",
+      problem: expect.stringContaining("needs 428 MB"),
+    });
+  });
 });
 
 describe("the new cluster", () => {
