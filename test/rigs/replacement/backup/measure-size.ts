@@ -10,6 +10,8 @@ import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { type Programs, printRow } from "./busy-cluster.ts";
 
 const APPLICATIONS = 200;
+/** One kubectl creates this many, so that it ends in time on a busy machine. */
+const BATCH = 25;
 const REPLICAS = 5;
 /** About the size of a TLS key with its certificate. Random bytes do not compress. */
 const SECRET_BYTES = 2000;
@@ -19,10 +21,12 @@ export async function measureSize(lab: Lab, { kind, quorate }: Programs): Promis
   const fleet = await Fleet.open(lab, kind, 1, { hasNamespaces: true, tls: "none", quorate });
   const [host] = await fleet.found({ env: fleet.backupEnv });
   const kubectl = await startKubernetes(lab, kubernetes.value, fleet.hub, [host.clientUrl]);
-  const items = Array.from({ length: APPLICATIONS }, (_, at) => buildApplication(`app-${at}`)).flat();
   const file = join(lab.dir, "applications.json");
-  writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-  await kubectl("apply", "--filename", file);
+  for (let first = 0; first < APPLICATIONS; first += BATCH) {
+    const items = Array.from({ length: BATCH }, (_, at) => buildApplication(`app-${first + at}`)).flat();
+    writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    await kubectl("apply", "--filename", file);
+  }
   const countKeys = async (prefix: string): Promise<number> => {
     const json = await fleet.etcdctl(host, "get", "--prefix", prefix, "--limit=1", "--write-out=json");
     return (JSON.parse(json) as { count?: number }).count ?? 0;
