@@ -1,6 +1,13 @@
 /** Everything that an agent knows about its own machine, and the status that it gives to others. */
 
-import { formatProblem, isExpectedError, type Problem } from "#lib/errors.ts";
+import {
+  formatProblem,
+  hasCode,
+  isExpectedError,
+  type Problem,
+  RefusedError,
+  toProblem,
+} from "#lib/errors.ts";
 import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
 import { MachineBackups } from "./backup/machine-backups.ts";
 import type { AskAgent, Machine, MemberProcess } from "./machine.ts";
@@ -218,8 +225,18 @@ export class LocalMachine implements AgentContext {
     for (const kind of ["report", "healing", "backup", "space"] as const) this.#faults.delete(kind);
   }
 
-  markBackupDamaged(name: string): void {
-    this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
+  /** Waits for work that reads a backup. If that finds it damaged, later plans skip the backup. */
+  async noteDamage<T>(name: string, work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (cause) {
+      if (!hasCode(cause, "backup_damaged")) throw cause;
+      this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
+      throw new RefusedError("backup_damaged", toProblem(cause).problem, {
+        advice: "run the command again to skip that backup",
+        cause,
+      });
+    }
   }
 
   /** Queries the member, and returns the machine's status. Concurrent callers share one query. */

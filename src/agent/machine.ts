@@ -12,6 +12,7 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
+import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";
 import type { Contact } from "./rules/contact.ts";
 import type {
   ClusterMembers,
@@ -41,6 +42,7 @@ export interface Machine {
   readonly settings: Readonly<Record<string, string>>;
   readonly logger: Logger;
   readonly disk: Disk;
+  readonly previews: Previews;
   readonly member: MemberProgram;
   readonly agents: AgentNetwork;
   /** @throws UsageError or EnvironmentError for unusable credentials. */
@@ -216,6 +218,13 @@ export interface Disk {
   install(): void;
   /** Removes a fetched backup and staged data. */
   discard(): void;
+}
+
+/** Opens backups beside the member, which may run. `AgentApi` describes the calls. */
+export interface Previews {
+  previewLeases(backup: BackupState, signal: AbortSignal): Promise<LeaseSummary>;
+  restorePrefix(order: PrefixOrder, signal: AbortSignal): Promise<KeySummary>;
+  discard(id: string): Promise<void>;
 }
 
 export interface BuildOptions {

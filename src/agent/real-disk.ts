@@ -91,10 +91,11 @@ const MEMORY_PER_STORED_BYTE = 6;
 
 export class MachineDisk implements Disk {
   readonly mark: Disk["mark"];
+  /** `discard` removes this folder. */
+  readonly workFolder: string;
   readonly #options: MachineDiskOptions;
   readonly #own: DataLocation;
   readonly #staged: DataLocation;
-  readonly #workFolder: string;
   readonly #fetched: string;
   /** The last inspection of each data directory, by its path. */
   readonly #inspected = new Map<
@@ -108,8 +109,8 @@ export class MachineDisk implements Disk {
     this.#options = options;
     this.#own = { dataDir: resolve(dataDir), walDir: walDir && resolve(walDir) };
     this.#staged = locateStaged(this.#own);
-    this.#workFolder = join(getAgentFolder(dataDir), "work");
-    this.#fetched = join(this.#workFolder, "backup.db");
+    this.workFolder = join(getAgentFolder(dataDir), "work");
+    this.#fetched = join(this.workFolder, "backup.db");
     this.mark = openMark(options);
   }
 
@@ -209,7 +210,7 @@ export class MachineDisk implements Disk {
     pieces?: PieceQuery,
   ): Promise<readonly ListedBackup[] | undefined> {
     if ((origin?.location ?? this.#options.backupTo) === "") return undefined;
-    const input = { ...this.#readAccess(origin), limit: LISTED_MAX + 1, pieces };
+    const input = { ...this.readAccess(origin), limit: LISTED_MAX + 1, pieces };
     const limits = {
       stallMs: LIST_STALL_MS,
       memoryMib: pieces?.readsPieces ? PIECES_MEMORY_MIB : JOB_MEMORY_MIB,
@@ -228,7 +229,7 @@ export class MachineDisk implements Disk {
     reach?: AppliedPieces,
   ): Promise<void> {
     // `build` marks all revisions as compacted, so the history would only take up room.
-    const input = { ...this.#readAccess(origin), name, file: this.#fetched, reach, keepsHistory: false };
+    const input = { ...this.readAccess(origin), name, file: this.#fetched, reach, keepsHistory: false };
     this.#prepareWork(this.#fetched);
     await runBackupJob("fetchBackup", input, signal, { memoryMib: estimateFetchMemoryMib(reach) });
   }
@@ -238,9 +239,9 @@ export class MachineDisk implements Disk {
     signal: AbortSignal,
   ): Promise<string> {
     const input = {
-      ...this.#readAccess(undefined),
+      ...this.readAccess(undefined),
       data: this.#own,
-      workFolder: this.#workFolder,
+      workFolder: this.workFolder,
       ...committed,
     };
     this.#prepareWork();
@@ -256,7 +257,7 @@ export class MachineDisk implements Disk {
     this.#prepareWork(target.dataDir, target.walDir);
     // Forget the cached inspection: if the build finds damage, the next plan must see it too.
     if (data !== undefined) this.#inspected.delete(data.dataDir);
-    const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.#workFolder };
+    const input = { ...options, source: data ?? this.#fetched, target, workFolder: this.workFolder };
     const bytes = data === undefined ? measureFile(this.#fetched) : statData(data).bytes;
     const leftIds = await runJob("buildCluster", input, signal, { memoryMib: estimateMemoryMib(bytes) });
     this.#warnOfQuota();
@@ -271,7 +272,18 @@ export class MachineDisk implements Disk {
   discard(): void {
     const { dataDir, walDir } = this.#staged;
     // A build that was killed may have left an unfinished log.
-    removeAll([dataDir, walDir, `${walDir}.tmp`, this.#workFolder]);
+    removeAll([dataDir, walDir, `${walDir}.tmp`, this.workFolder]);
+  }
+
+  /** Returns the location and the keys of the backups. @throws RefusedError backup_missing */
+  readAccess(origin: BackupOrigin | undefined): BackupStoreAccess {
+    const { backupTo, openKey } = this.#options;
+    const location = origin?.location ?? backupTo;
+    if (location === "")
+      throw new RefusedError("backup_missing", "this machine has no location for backups", {
+        advice: "start `quorate join` with --backup-to",
+      });
+    return { location, keys: origin?.keys ?? deriveBackupKeys(openKey()) };
   }
 
   /**
@@ -316,20 +328,10 @@ export class MachineDisk implements Disk {
     });
   }
 
-  #readAccess(origin: BackupOrigin | undefined): BackupStoreAccess {
-    const { backupTo, openKey } = this.#options;
-    const location = origin?.location ?? backupTo;
-    if (location === "")
-      throw new RefusedError("backup_missing", "this machine has no location for backups", {
-        advice: "start `quorate join` with --backup-to",
-      });
-    return { location, keys: origin?.keys ?? deriveBackupKeys(openKey()) };
-  }
-
   /** Creates the work folder, and removes the `outputs` that an earlier attempt may have left. */
   #prepareWork(...outputs: string[]): void {
     removeAll(outputs);
-    withDiskErrors("create a folder for the recovery", () => makeDirectory(this.#workFolder));
+    withDiskErrors("create a folder for the recovery", () => makeDirectory(this.workFolder));
   }
 
   #warnOfQuota(): void {

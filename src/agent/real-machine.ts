@@ -29,6 +29,7 @@ import type { AgentSettings } from "./member/settings/agent-settings.ts";
 import { readProtection } from "./member/settings/rate-protection.ts";
 import { EtcdCluster } from "./membership/etcd-cluster.ts";
 import { MachineDisk } from "./real-disk.ts";
+import { BackupPreviews } from "./recovery/backup-previews.ts";
 import { isPlainUrl, listRemoteUrls } from "./rules/contact.ts";
 import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
 import { openReportMemory } from "./token/report-memory.ts";
@@ -55,6 +56,7 @@ export function createMachine(
   const token = settings.token.name ?? "";
   const backupTo = settings.backup.to;
   const port = new AgentPort({ settings, openKey, logger });
+  const disk = new MachineDisk({ dataDir, walDir, quotaBytes, token, backupTo, openKey, logger });
   const machine: Machine = {
     get contact() {
       return { name, peerUrls, agentPort: port.port };
@@ -65,7 +67,8 @@ export function createMachine(
     instance: randomBytes(8).toString("hex"),
     version: VERSION,
     logger,
-    disk: new MachineDisk({ dataDir, walDir, quotaBytes, token, backupTo, openKey, logger }),
+    disk,
+    previews: new BackupPreviews(disk, settings),
     member,
     agents: port.network,
     openMembers: (askAgent, signal) => openMemberNetwork(settings, askAgent, signal),

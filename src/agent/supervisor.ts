@@ -14,7 +14,7 @@ import type { AgentContext, Upkeep } from "./agent-context.ts";
 import { LocalMachine } from "./local-machine.ts";
 import type { Machine, MemberProcess } from "./machine.ts";
 import { callBack } from "./membership/call-back.ts";
-import { checkRestart, findMovedPeers } from "./membership/check-restart.ts";
+import { checkAndStoreRemoval, findMovedPeers } from "./membership/check-restart.ts";
 import { joinCluster, type MemberStart } from "./membership/join-cluster.ts";
 import { checkStartWithData } from "./membership/newcomer-checks.ts";
 import { openFounding } from "./membership/open-founding.ts";
@@ -31,6 +31,7 @@ import type {
   RestartResult,
 } from "./rules/agent-api.ts";
 import { type Greeting, recordAttempt, rememberLearner } from "./rules/agent-state.ts";
+import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";
 import { holdBackup } from "./rules/backups/retention.ts";
 import type { Readiness } from "./rules/health/readiness.ts";
 import {
@@ -169,6 +170,20 @@ export class Supervisor implements AgentApi {
 
   backUp(request: BackupRequest): Promise<ListedBackup> {
     return this.#local.backups.takeNow(request);
+  }
+
+  previewLeases(backup: BackupState): Promise<LeaseSummary> {
+    const summary = this.#machine.previews.previewLeases(backup, this.#stopping.signal);
+    return this.#local.noteDamage(backup.name, summary);
+  }
+
+  restorePrefix(order: PrefixOrder): Promise<KeySummary> {
+    const summary = this.#machine.previews.restorePrefix(order, this.#stopping.signal);
+    return order.step.type === "fetch" ? this.#local.noteDamage(order.step.backup.name, summary) : summary;
+  }
+
+  discardPrefix({ id }: Pick<PrefixOrder, "id">): Promise<void> {
+    return this.#machine.previews.discard(id);
   }
 
   restart(order: RestartOrder): Promise<RestartResult> {
@@ -311,24 +326,13 @@ export class Supervisor implements AgentApi {
     return Promise.race([this.#greeter.callAll(), this.#machine.clock(signal).sleep(GREETING_MS)]);
   }
 
-  /** Runs `checkRestart`, and stores a removal, because the cluster may have no quorum at the next check. */
-  async #check(isDry: boolean, signal: AbortSignal): Promise<RestartDecision> {
+  #check(isDry: boolean, signal: AbortSignal): Promise<RestartDecision> {
     const data = must(this.#local.data, () => "only data is checked");
-    const decision = await checkRestart(
+    return checkAndStoreRemoval(
       this.#local,
       { data, introduction: this.#greeter.introduction, isDry },
       signal,
     );
-    signal.throwIfAborted();
-    const { clusterId, memberId, members, generation } = data;
-    // Damaged data is checked against the token's report, which can be forged, so that answer must not last.
-    const removal = "removal" in decision && data.damage === undefined ? decision.removal : undefined;
-    if (removal !== undefined && clusterId !== undefined && memberId !== undefined)
-      this.#local.store.remember((state) => ({
-        ...state,
-        member: { clusterId, memberId, members, generation, removal },
-      }));
-    return decision;
   }
 
   /**

@@ -240,6 +240,7 @@ type ToolCode =
   | "no_such_order"
   | "not_recovered"
   | "not_restarted"
+  | "not_restored"
   | "rotation_incomplete"
   | "agent_failed"
   | "address_unreachable"

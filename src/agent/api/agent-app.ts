@@ -19,9 +19,12 @@ import type { MachineStatus } from "../rules/machine-status.ts";
 import {
   ATTEMPT,
   BACKUP_REQUEST,
+  BACKUP_STATE,
   CALL_BACK_REQUEST,
   GREETING,
   INSPECTION_QUERY,
+  PREFIX_ID,
+  PREFIX_ORDER,
   RECOVERY_ORDER,
   RESTART_ORDER,
 } from "../rules/schemas.ts";
@@ -88,6 +91,16 @@ export function createAgentApp(api: AgentApi, identify: MiddlewareHandler<Env>, 
     return respond(c, {});
   });
   app.post("/v1/back-up", async (c) => respond(c, await api.backUp(await readJson(c, BACKUP_REQUEST))));
+  app.post("/v1/preview-leases", async (c) =>
+    respond(c, await api.previewLeases(await readJson(c, BACKUP_STATE))),
+  );
+  app.post("/v1/restore-prefix", async (c) =>
+    respond(c, await api.restorePrefix(await readJson(c, PREFIX_ORDER))),
+  );
+  app.post("/v1/discard-prefix", async (c) => {
+    await api.discardPrefix(await readJson(c, PREFIX_ID));
+    return respond(c, {});
+  });
   app.post("/v1/restart", async (c) => respond(c, await api.restart(await readJson(c, RESTART_ORDER))));
 
   app.notFound((c) =>

@@ -20,6 +20,8 @@ import {
   CALL_BACK_RESULT,
   ERROR_BODY,
   GREETING,
+  KEY_SUMMARY,
+  LEASE_SUMMARY,
   LISTED_BACKUP,
   MACHINE_STATUS,
   RESTART_RESULT,
@@ -94,6 +96,9 @@ export class AgentClient implements AgentNetwork {
       freeze: (attempt) => post("/v1/freeze", attempt, NO_RESULT, ORDER_TIMEOUT_MS),
       recover: (order) => post("/v1/recover", order, NO_RESULT, ORDER_TIMEOUT_MS),
       backUp: (request) => post("/v1/back-up", request, LISTED_BACKUP, NO_TIMEOUT),
+      previewLeases: (backup) => post("/v1/preview-leases", backup, LEASE_SUMMARY, NO_TIMEOUT),
+      restorePrefix: (order) => post("/v1/restore-prefix", order, KEY_SUMMARY, NO_TIMEOUT),
+      discardPrefix: (order) => post("/v1/discard-prefix", order, NO_RESULT, ORDER_TIMEOUT_MS),
       restart: (order) => post("/v1/restart", order, RESTART_RESULT, ORDER_TIMEOUT_MS),
     };
   }

@@ -48,6 +48,25 @@ export async function checkRestart(
   }
 }
 
+/** Runs `checkRestart`, and stores a removal, because the cluster may have no quorum at the next check. */
+export async function checkAndStoreRemoval(
+  local: LocalMachine,
+  check: RestartCheck,
+  signal: AbortSignal,
+): Promise<RestartDecision> {
+  const decision = await checkRestart(local, check, signal);
+  signal.throwIfAborted();
+  const { clusterId, memberId, members, generation, damage } = check.data;
+  // Damaged data is checked against the token's report, which can be forged, so that answer must not last.
+  const removal = "removal" in decision && damage === undefined ? decision.removal : undefined;
+  if (removal !== undefined && clusterId !== undefined && memberId !== undefined)
+    local.store.remember((state) => ({
+      ...state,
+      member: { clusterId, memberId, members, generation, removal },
+    }));
+  return decision;
+}
+
 async function evaluateRestart(
   local: LocalMachine,
   { data, introduction, isDry }: RestartCheck,

@@ -1,7 +1,7 @@
 /** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
 
 import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
-import { hasCode, isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
+import { isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { withScope } from "../abort.ts";
@@ -113,7 +113,7 @@ export class AttemptDriver {
     const { machine, store } = this.#local;
     const { disk, logger } = machine;
     const { id, generation, clusterId } = this.attempt;
-    const { source } = this.#order;
+    const { source, request, reach } = this.#order;
 
     this.#beginStep("check");
     disk.discard();
@@ -129,7 +129,11 @@ export class AttemptDriver {
           advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
         },
       );
-    if (source.backup !== undefined) await this.#fetchBackup(source.backup, signal);
+    if (source.backup !== undefined)
+      await this.#local.noteDamage(
+        source.backup,
+        disk.fetchBackup(source.backup, request.origin, signal, reach),
+      );
 
     this.#beginStep("freeze");
     const frozen = await this.#freeze(before, signal);
@@ -209,20 +213,6 @@ export class AttemptDriver {
           `${untrusted.name} at ${untrusted.address} answers, but has not called ${machine.contact.name} back`,
           { advice: `let the machines reach each other's agent port, and ${AGAIN}; ${WITHOUT_SERVICE}` },
         );
-    }
-  }
-
-  async #fetchBackup(name: string, signal: AbortSignal): Promise<void> {
-    try {
-      const { request, reach } = this.#order;
-      await this.#local.machine.disk.fetchBackup(name, request.origin, signal, reach);
-    } catch (cause) {
-      if (!hasCode(cause, "backup_damaged")) throw cause;
-      this.#local.markBackupDamaged(name);
-      throw new RefusedError("backup_damaged", toProblem(cause).problem, {
-        advice: `${AGAIN} to skip that backup`,
-        cause,
-      });
     }
   }
 

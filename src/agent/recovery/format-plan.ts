@@ -11,6 +11,7 @@ import {
   explainShortfall,
   getReachTime,
 } from "../rules/backups/restore-target.ts";
+import { explainGuesses, type KeyGroup, type LeaseSummary } from "../rules/backups/restored-keys.ts";
 import { listAgentAddresses } from "../rules/contact.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import { type DataStatus, isServing, type ListedBackup } from "../rules/machine-status.ts";
@@ -19,13 +20,23 @@ import { compareNames } from "../rules/members.ts";
 import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
-import { formatTime, getTarget, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
+import {
+  formatTime,
+  getTarget,
+  type RecoveryRequest,
+  type RestoreTarget,
+} from "../rules/recovery/recovery-request.ts";
 import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
 
 const MAY_LACK_WRITES =
   "An earlier restore took this backup from one member's disk, so it also lacks any write that this member had missed.";
 const USERS_GO_BACK =
   "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+
+const STOP_LOCK_HOLDERS =
+  "LOCKS AND LEADERSHIPS RETURN TO THEIR FORMER HOLDERS, so first stop the applications that rely on them, such as Patroni.";
+const OFFER_PREFIX =
+  "If you only need some deleted or overwritten keys back, use --prefix instead, which stops no member and keeps all other writes.";
 
 const LATEST_HAS_MISTAKES =
   "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.";
@@ -141,12 +152,12 @@ export function listPlanWarnings(
 ): readonly string[] {
   const { origin, time } = request;
   const chosen = decision.type === "plan" ? decision.source.backup : undefined;
-  const isTimed = typeof time === "number" && chosen?.reach !== undefined;
-  const warnings = machines.flatMap((machine) => [
-    ...warnOfClock(machine, isTimed),
-    ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
-  ]);
-  if (chosen !== undefined) warnings.push(...warnOfShortfall(chosen, decision, machines, request));
+  const warnings = listBackupWarnings(
+    chosen,
+    decision.sources,
+    machines,
+    getTarget(request) ?? { time: "latest" },
+  );
   for (const { name, obstacle } of decision.type === "plan" ? decision.joins : [])
     if (obstacle !== undefined) warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.`);
   if (decision.type === "plan" && decision.isLossless) return warnings;
@@ -178,6 +189,23 @@ export function listPlanWarnings(
   return warnings;
 }
 
+/** Lists the reasons why the chosen backup, if there is one, may not be the state that the operator has asked for. */
+export function listBackupWarnings(
+  chosen: ListedBackup | undefined,
+  sources: readonly RecoverySource[],
+  machines: readonly AnsweringMachine[],
+  target: RestoreTarget,
+): string[] {
+  const isTimed = typeof target.time === "number" && chosen?.reach !== undefined;
+  const warnings = machines.flatMap((machine) => [
+    ...warnOfClock(machine, isTimed),
+    ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
+  ]);
+  return chosen === undefined
+    ? warnings
+    : [...warnings, ...warnOfShortfall(chosen, sources, machines, target)];
+}
+
 /** @param isTimed Whether the plan relies on the times at which single writes arrived. */
 function warnOfClock({ name, clockAheadMs }: AnsweringMachine, isTimed: boolean): readonly string[] {
   if (Math.abs(clockAheadMs) < (isTimed ? CLOCK_NOTICE_MS.timed : CLOCK_NOTICE_MS.other)) return [];
@@ -189,20 +217,28 @@ function warnOfClock({ name, clockAheadMs }: AnsweringMachine, isTimed: boolean)
 
 function warnOfShortfall(
   chosen: ListedBackup,
-  { sources }: RecoveryDecision,
+  sources: readonly RecoverySource[],
   machines: readonly AnsweringMachine[],
-  request: RecoveryRequest,
+  target: RestoreTarget,
 ): readonly string[] {
   const listed = sources.flatMap(({ backup }) => backup ?? []);
   const revisions = machines
     .filter(({ data }) => data?.clusterId === chosen.clusterId)
     .map(({ data, member }) => member?.revision ?? data?.contents?.revision ?? 0);
-  const shortfall = explainShortfall(chosen, listed, getTarget(request) ?? { time: "latest" }, revisions);
+  const shortfall = explainShortfall(chosen, listed, target, revisions);
   return shortfall === undefined ? [] : [`T${shortfall.slice(1)}.`];
 }
 
-/** Says what will happen, what is lost, and what becomes of the present data. */
-export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number): readonly string[] {
+/**
+ * Says what will happen, what is lost, and what becomes of the present data.
+ * @param leases Those of the plan's backup, if they are known.
+ */
+export function formatPlan(
+  plan: FullPlan,
+  request: RecoveryRequest,
+  now: number,
+  leases?: LeaseSummary,
+): readonly string[] {
   const { source, size, backsUp } = plan;
   const others = plan.joins.filter(({ obstacle }) => obstacle === undefined);
   const joining =
@@ -214,10 +250,25 @@ export function formatPlan(plan: FullPlan, request: RecoveryRequest, now: number
     ...(source.backup === undefined ? [] : [`Its keys will be those of ${describeReach(source.backup)}.`]),
     ...(request.time === "latest" && request.revision === undefined ? [LATEST_HAS_MISTAKES] : []),
     describeLoss(plan, request, now),
-    ...(source.backup === undefined ? [] : [USERS_GO_BACK]),
+    ...(source.backup === undefined ? [] : [USERS_GO_BACK, ...describeLeases(leases)]),
     "The cluster is unavailable until the new one has started.",
     `${backsUp ? "The current state is backed up first, and each" : "Each"} machine keeps its current data in an aside-… folder.`,
+    ...(request.time !== undefined && isServing(source.machine.member) ? [OFFER_PREFIX] : []),
   ];
+}
+
+function describeLeases(leases: LeaseSummary | undefined): readonly string[] {
+  if (leases === undefined) return [`Every key that had a lease comes back with it. ${STOP_LOCK_HOLDERS}`];
+  const { leasedKeys, guessedLeases } = leases;
+  if (leasedKeys.count === 0) return [];
+  const guesses = guessedLeases === 0 ? [] : [`T${explainGuesses(guessedLeases).slice(1)}.`];
+  return [`Keys with a lease come back: ${formatKeys(leasedKeys)}.`, STOP_LOCK_HOLDERS, ...guesses];
+}
+
+/** Formats a number of keys with their examples, such as `4 keys ("a", "b", "c", …)`. */
+export function formatKeys({ count, examples }: Omit<KeyGroup, "bytes">): string {
+  const shown = [...examples.map((key) => JSON.stringify(key)), ...(count > examples.length ? ["…"] : [])];
+  return `${plural(count, "key")} (${shown.join(", ")})`;
 }
 
 function describeSource({ data, backup }: RecoverySource, { origin }: RecoveryRequest): string {

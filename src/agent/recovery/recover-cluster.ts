@@ -10,6 +10,8 @@ import { isMajority } from "#lib/quorum.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { findMachines, type MachineHints } from "../api/find-machines.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
+import { getAppliedPieces } from "../rules/backups/restore-target.ts";
+import type { LeaseSummary } from "../rules/backups/restored-keys.ts";
 import { ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
 import { hasLeader } from "../rules/machine-status.ts";
 import type { AnsweringMachine, MachineSurvey, SilentMember } from "../rules/machine-survey.ts";
@@ -103,7 +105,8 @@ export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryReques
   if (decision.type === "no-answer" && hasCode(hints.error, "token_unknown"))
     throw new RecoveryBlockedError(decision, decision.problem, LOST_TOKEN_ADVICE);
   if (decision.type !== "plan") throw new RecoveryBlockedError(decision, decision.problem, decision.advice);
-  printBlock(formatPlan(decision, request, clock.date()));
+  const leases = await previewLeases(io, decision, request);
+  printBlock(formatPlan(decision, request, clock.date(), leases));
 
   const gone = await confirmGone(io, decision, request);
   await io.confirmPlan(decision);
@@ -124,6 +127,31 @@ export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryReques
   }
   const clusterId = formatId(foundCluster(new Map([[chosen.name, chosen.peerUrls]]), order.id).id);
   return follow(chosen, { id: order.id, clusterId, command: formatExactCommand(order) });
+}
+
+/**
+ * Has the chosen machine open the backup of a restore. That also finds a damaged backup, or a revision that has been
+ * compacted, before the operator is asked. A recovery does not wait for this, because its cluster is down.
+ * @returns undefined if the leases are unknown.
+ */
+async function previewLeases(
+  { network, signal }: RecoveryIo,
+  { source: { machine, backup } }: FullPlan,
+  { time, origin }: RecoveryRequest,
+): Promise<LeaseSummary | undefined> {
+  if (time === undefined || backup === undefined) return undefined;
+  const state = { name: backup.name, origin, reach: getAppliedPieces(backup) };
+  try {
+    return await network.connect(machine.address, signal).previewLeases(state);
+  } catch (cause) {
+    if (!isExpectedError(cause)) throw cause;
+    // Anything else, such as an agent of an earlier version, need not keep the restore itself from working.
+    if (cause.code !== "backup_damaged" && cause.code !== "backup_missing") return undefined;
+    throw new RefusedError("not_recovered", `no data was changed: ${cause.problem}`, {
+      advice: cause.advice,
+      cause,
+    });
+  }
 }
 
 /**

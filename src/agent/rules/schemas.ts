@@ -22,6 +22,15 @@ import type {
 import type { AgentState, Greeting, HeldBackup, RememberedBackups, RememberedMember } from "./agent-state.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { PieceStatus, Reach } from "./backups/pieces.ts";
+import {
+  type BackupState,
+  EXAMPLES_MAX,
+  KEY_STATES,
+  type KeyGroup,
+  type KeySummary,
+  type LeaseSummary,
+  type PrefixOrder,
+} from "./backups/restored-keys.ts";
 import type { Contact } from "./contact.ts";
 import type { Lineage, LogPosition, ReplacedCluster } from "./lineage.ts";
 import type {
@@ -411,6 +420,8 @@ const RECOVERY_REQUEST = defineObject<RecoveryRequest>({
   report: v.optional(REPORT_HINT),
 });
 
+const APPLIED_PIECES = defineObject<AppliedPieces>({ revision: COUNT, bytes: COUNT });
+
 export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
   id: ATTEMPT_ID,
   generation: GENERATION,
@@ -421,11 +432,40 @@ export const RECOVERY_ORDER = defineObject<RecoveryOrder>({
     backup: v.optional(BACKUP_NAME),
   }),
   backupTime: v.optional(TIME),
-  reach: v.optional(defineObject<AppliedPieces>({ revision: COUNT, bytes: COUNT })),
+  reach: v.optional(APPLIED_PIECES),
   isLossless: v.boolean(),
   replaces: IDS,
   machines: defineList(defineObject<RecoveryOrder["machines"][number]>({ ...CONTACT_FIELDS, instance: ID })),
 });
+
+export const BACKUP_STATE = defineObject<BackupState>({
+  name: BACKUP_NAME,
+  origin: v.optional(BACKUP_ORIGIN),
+  reach: v.optional(APPLIED_PIECES),
+});
+
+const MEMBER_IDS = v.object({ clusterId: ID, memberId: ID });
+
+export const PREFIX_ID = v.object({ id: ATTEMPT_ID });
+export const PREFIX_ORDER = defineObject<PrefixOrder>({
+  id: ATTEMPT_ID,
+  step: v.variant("type", [
+    v.object({ type: v.literal("fetch"), backup: BACKUP_STATE, prefix: v.pipe(v.string(), v.nonEmpty()) }),
+    v.object({ type: v.literal("compare"), member: MEMBER_IDS }),
+    v.object({ type: v.literal("write"), member: MEMBER_IDS, overwrites: v.boolean() }),
+  ]),
+});
+
+const KEY_COUNT_FIELDS = { count: COUNT, examples: defineList(NAME, EXAMPLES_MAX) };
+
+export const LEASE_SUMMARY = defineObject<LeaseSummary>({
+  leasedKeys: v.object(KEY_COUNT_FIELDS),
+  guessedLeases: COUNT,
+});
+
+export const KEY_SUMMARY: Schema<KeySummary> = v.object(
+  v.entriesFromList(KEY_STATES, defineObject<KeyGroup>({ ...KEY_COUNT_FIELDS, bytes: COUNT })),
+);
 
 /** The body of every response that is not a success. */
 export const ERROR_BODY = v.object({ ...PROBLEM_FIELDS, code: ERROR_CODE });

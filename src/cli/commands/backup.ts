@@ -13,6 +13,7 @@ import {
   getAppliedPieces,
   getReachTime,
 } from "#agent/rules/backups/restore-target.ts";
+import { explainGuesses } from "#agent/rules/backups/restored-keys.ts";
 import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
 import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
@@ -186,7 +187,13 @@ async function fetchIntact(
   for (let backups = await readDestination(access, target); backups.length > 0; ) {
     const chosen = chooseListed(backups, target, access.location, "--time");
     try {
-      await fetchBackup({ ...access, name: chosen.name, file, reach: getAppliedPieces(chosen) });
+      const { guessedLeases } = await fetchBackup({
+        ...access,
+        name: chosen.name,
+        file,
+        reach: getAppliedPieces(chosen),
+      });
+      if (guessedLeases > 0) printNote(`warning: ${explainGuesses(guessedLeases)}`);
       const shortfall = explainShortfall(chosen, backups, target);
       if (shortfall !== undefined) printNote(`warning: ${shortfall}`);
       return chosen;

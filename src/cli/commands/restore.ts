@@ -1,4 +1,4 @@
-/** `quorate restore`: takes a cluster back to a backup, or fills it from another cluster's. */
+/** `quorate restore`: brings back one prefix, takes a cluster back to a backup, or fills it from another cluster's. */
 import { isAbsolute } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
@@ -9,17 +9,22 @@ import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";
 import { parseTarget, REVISION_FLAG } from "../support/restore-target-flags.ts";
-import { RECOVERY_FLAGS, runRecovery } from "../support/run-recovery.ts";
+import { RECOVERY_FLAGS, runPrefixRestore, runRecovery } from "../support/run-recovery.ts";
 
-const HELP = `quorate restore: take a cluster back to an earlier moment
+const HELP = `quorate restore: bring keys back, or take a whole cluster back to an earlier moment
 
-Usage: quorate restore --time TIME|latest [--yes] [FLAGS]
-       quorate restore --revision N [--yes] [FLAGS]
+Usage: quorate restore --prefix PREFIX --time TIME [--overwrite] [--yes] [FLAGS]
+       quorate restore --time TIME|latest [--yes] [FLAGS]
 
-Shows you a plan, and waits for you to confirm it. The command then stops the members, backs up
-their current state, and starts a new cluster with the keys that it had at TIME, or at revision N.
-It works on a healthy cluster as well as on a broken one. The new cluster lacks every later write,
-but the old data is moved aside, not deleted.
+Shows you a plan, and waits for you to confirm it. Instead of a TIME, you can give a --revision.
+
+With --prefix, the command brings back the keys that began with PREFIX at TIME, while the cluster
+keeps serving. It only creates keys that are missing, unless you add --overwrite. It never deletes a
+key, and it skips keys with a lease, such as locks.
+
+Without --prefix, the command stops the members, backs up their current state, and starts a new
+cluster with the keys that it had at TIME. That works on a healthy cluster as well as on a broken
+one. The new cluster lacks every later write, but the old data is moved aside, not deleted.
 
 TIME is a time with its zone, such as 2026-01-31T08:09:00Z, or an age, such as '10m ago'. To see how
 far back you can go, run \`quorate backup list\`. "latest" is only a few seconds old, so it includes
@@ -28,7 +33,7 @@ a mistake that has just been made.
 With --from-cluster, the command fills this cluster from the backups of another one. It only reads
 those backups, and never contacts the other cluster or its discovery service.
 
-Exit codes: 0 the cluster accepts writes, 1 the restore stopped or failed, 2 bad usage.
+Exit codes: 0 the restore is done, 1 the restore stopped or failed, 2 bad usage.
 `;
 
 export const restore = defineCommand({
@@ -44,20 +49,49 @@ export const restore = defineCommand({
       "from-cluster": text("join URL of another cluster whose backups to restore", "", "JOIN_URL"),
       "skip-backup": withoutVariable(boolean("do not back up the current state first")),
     },
+    "Only some keys": {
+      prefix: withoutVariable(
+        text("only bring back the keys that begin with this, and stop no member", "", "PREFIX"),
+      ),
+      overwrite: withoutVariable(boolean("with --prefix, also reset the keys that have another value now")),
+    },
     ...RECOVERY_FLAGS,
   },
   help: HELP,
   examples: [
-    "# Undo a mistake that was made a few minutes ago\nquorate restore --time '10m ago'",
-    "# Undo a mistake that was made at ten past eight\nquorate restore --time 2026-01-31T08:09:00Z",
+    "# Bring back keys that were deleted a few minutes ago\nquorate restore --prefix /app/ --time '10m ago'",
+    "# Take the whole cluster back to before a mistake at ten past eight\nquorate restore --time 2026-01-31T08:09:00Z",
     "# Fill a new cluster from the backups of another\nQUORATE_FROM_CLUSTER=$OLD_JOIN_URL quorate restore --time latest --backup-from s3://backups/etcd",
   ],
-  run(values) {
+  run(values, _args, { typed }) {
+    checkPrefixFlags(values.prefix, typed);
     const target = parseTarget("--time", values.time, values.revision);
     const origin = parseOrigin(values.backupFrom, values.fromCluster, resolveJoinUrl(values));
+    const { prefix, overwrite: overwrites } = values;
+    if (prefix !== "") return runPrefixRestore(values, { ...target, origin, prefix, overwrites });
     return runRecovery(values, { ...target, origin, skipsBackup: values.skipBackup });
   },
 });
+
+/** These flags only apply if the restore starts a new cluster. */
+const WHOLE_CLUSTER_FLAGS = ["skip-backup", "gone", "size", "wait"];
+
+function checkPrefixFlags(prefix: string, typed: ReadonlySet<string>): void {
+  // An unset variable in `--prefix "$PREFIX"` must not turn the command into a restore of the whole cluster.
+  if (typed.has("prefix") && prefix === "")
+    throw new UsageError("--prefix is empty", {
+      advice: "set it to the start of the keys that you want back, such as /app/",
+    });
+  if (typed.has("overwrite") && prefix === "")
+    throw new UsageError("--overwrite needs --prefix", {
+      advice: "add --prefix with the start of the keys to reset",
+    });
+  const other = WHOLE_CLUSTER_FLAGS.find((flag) => typed.has(flag));
+  if (other !== undefined && prefix !== "")
+    throw new UsageError(`--${other} and --prefix cannot be used together`, {
+      advice: `leave out --${other}, which only applies to a restore of the whole cluster`,
+    });
+}
 
 function parseOrigin(location: string, otherJoinUrl: string, ownJoinUrl: string): BackupOrigin | undefined {
   if (location !== "" && !isRemote(location) && !isAbsolute(location))

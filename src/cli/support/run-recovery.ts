@@ -4,9 +4,11 @@ import { setMaxListeners } from "node:events";
 import { createAbortableClock } from "#agent/abort.ts";
 import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
+import { type PrefixIo, type PrefixRequest, restorePrefix } from "#agent/recovery/restore-prefix.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
-import { hasCode } from "#lib/errors.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import {
   boolean,
   duration,
@@ -19,10 +21,10 @@ import {
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { printNote } from "./command.ts";
-import { AGENT_FLAGS, openAgents } from "./open-agents.ts";
+import { AGENT_FLAGS, type Agents, openAgents } from "./open-agents.ts";
 import { confirmPlan, promptUser } from "./prompt.ts";
 import { SERVICE_FLAGS, SETTING_FLAGS, toTokenSettings } from "./service-flags.ts";
-import { endBySignal, STOP_SIGNALS } from "./stop-signal.ts";
+import { endBySignal, STOP_SIGNALS, waitForStopSignal } from "./stop-signal.ts";
 import { readAllHints } from "./survey-agents.ts";
 
 export const RECOVERY_FLAGS = {
@@ -79,22 +81,15 @@ export async function runRecovery(
   for (const name of STOP_SIGNALS) process.on(name, onSignal);
   try {
     const agents = await openAgents(values, signal);
-    const { token, network, addresses, usesService } = agents;
+    const { token, usesService } = agents;
     const isCreated = usesService && (await createIfLost(token, values));
     await recoverCluster(
       {
-        network,
-        addresses,
-        signal,
-        clock: createAbortableClock(signal),
-        readHints: () => readAllHints(agents),
-        attemptId: randomBytes(16).toString("hex"),
+        ...createIo(agents, values, signal, "not_recovered"),
         waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,
-        print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
         confirmGone: async ({ label }) =>
           !values.yes &&
           (await promptUser(`If ${label} is switched off or destroyed, type its name: `)) === label,
-        confirmPlan: () => (values.yes ? Promise.resolve() : confirmPlan("not_recovered")),
         onHandover: (machine) => (driver = machine),
       },
       { ...choice, gone: values.gone, size: values.size || undefined },
@@ -103,6 +98,42 @@ export async function runRecovery(
   } finally {
     for (const name of STOP_SIGNALS) process.off(name, onSignal);
   }
+}
+
+/** Restores a prefix, and returns the exit code. @throws the errors of `openAgents` and `restorePrefix`. */
+export async function runPrefixRestore(values: Values, request: PrefixRequest): Promise<number> {
+  exitOnOutputError();
+  const interruption = new AbortController();
+  const { signal } = interruption;
+  setMaxListeners(0, signal);
+  // Unlike a recovery, this restore ends with its command, which first tells the agent to remove its files.
+  let stoppedBy: NodeJS.Signals | undefined;
+  const interrupt = (name: NodeJS.Signals): void => {
+    stoppedBy = name;
+    interruption.abort(new RefusedError("not_restored", "interrupted"));
+  };
+  void waitForStopSignal(endBySignal).then(interrupt);
+  try {
+    await restorePrefix(createIo(await openAgents(values, signal), values, signal, "not_restored"), request);
+    return 0;
+  } catch (error) {
+    if (stoppedBy === undefined) throw error;
+    printNote(getErrorMessage(error));
+    return endBySignal(stoppedBy);
+  }
+}
+
+function createIo(agents: Agents, { yes }: Values, signal: AbortSignal, declinedCode: ErrorCode): PrefixIo {
+  return {
+    network: agents.network,
+    addresses: agents.addresses,
+    signal,
+    clock: createAbortableClock(signal),
+    readHints: () => readAllHints(agents),
+    attemptId: randomBytes(16).toString("hex"),
+    print: (line) => void process.stdout.write(`${toPrintable(line)}\n`),
+    confirmPlan: () => (yes ? Promise.resolve() : confirmPlan(declinedCode)),
+  };
 }
 
 /**

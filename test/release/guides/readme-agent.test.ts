@@ -37,8 +37,7 @@ function generalize(block: string): string {
     .replaceAll(/^\$ quorate status.*/gm, "$ quorate status   # repeat until ready")
     .replace(/(?<=replaces it in )\d+s/, "…")
     .replaceAll(/(?<=:2384  )\w+ +(healthy) .*/g, "… $1 …")
-    .replace(/(?<=--time )\S+/, "$BEFORE")
-    .replace(/(?<=those of revision ).*/, "…");
+    .replace(/(?<=--time )\S+/, "$BEFORE");
 }
 
 test("a destroyed machine is replaced and a mistake is undone, with the output that the README shows", async (context) => {

@@ -156,6 +156,18 @@ export class Attacker implements AgentApi {
     return Promise.reject(new RefusedError("backup_failed", "anything (he says)"));
   }
 
+  previewLeases(): ReturnType<AgentApi["previewLeases"]> {
+    return Promise.resolve({ leasedKeys: { count: 0, examples: [] }, guessedLeases: 0 });
+  }
+
+  restorePrefix(): ReturnType<AgentApi["restorePrefix"]> {
+    return Promise.reject(new RefusedError("not_restored", "anything (he says)"));
+  }
+
+  discardPrefix(): Promise<void> {
+    return Promise.resolve();
+  }
+
   restart(): ReturnType<AgentApi["restart"]> {
     return Promise.resolve({});
   }

@@ -6,7 +6,7 @@ import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
 import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepIo } from "#agent/upkeep/run-upkeep.ts";
-import { EnvironmentError } from "#lib/errors.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { type Logger, silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
@@ -43,6 +43,15 @@ export function createSupervisor(host: Host, process: Process): Supervisor {
     settings: host.settings,
     logger: createLogger(host, process),
     disk,
+    // The model has neither keys nor leases, so a preview only shows whether the backup can be fetched.
+    previews: {
+      async previewLeases({ name: backup, origin, reach }, signal) {
+        await new SimulatedDisk(host, process).fetchBackup(backup, origin, signal, reach);
+        return { leasedKeys: { count: 0, examples: [] }, guessedLeases: 0 };
+      },
+      restorePrefix: () => Promise.reject(new RefusedError("not_supported", "the model has no keys")),
+      discard: () => Promise.resolve(),
+    },
     member: createProgram(host, process),
     agents: network.openAgents(process),
     openMembers: (_, signal) => network.openMembers(process, signal),

@@ -86,6 +86,9 @@ export class Network {
         freeze: (attempt) => this.#call(process, address, signal, (api) => api.freeze(attempt)),
         recover: (order) => this.#call(process, address, signal, (api) => api.recover(order)),
         backUp: (request) => this.#call(process, address, signal, (api) => this.#backUp(api, request)),
+        previewLeases: (backup) => this.#call(process, address, signal, (api) => api.previewLeases(backup)),
+        restorePrefix: (order) => this.#call(process, address, signal, (api) => api.restorePrefix(order)),
+        discardPrefix: (order) => this.#call(process, address, signal, (api) => api.discardPrefix(order)),
         restart: (order) => this.#call(process, address, signal, (api) => this.#restart(api, order)),
       }),
       probePeer: async (url) => {

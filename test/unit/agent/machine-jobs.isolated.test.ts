@@ -6,7 +6,6 @@ import { beforeEach, expect, test, vi } from "vitest";
 import type { AgentContext, BackupKeeper } from "#agent/agent-context.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openDestination } from "#agent/backup/backup-store.ts";
-import { JOBS, type Jobs } from "#agent/backup/jobs/job-table.ts";
 import { runBackupJob, runJob } from "#agent/backup/jobs/run-job.ts";
 import { keepBackingUp } from "#agent/backup/keep-backing-up.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
@@ -18,6 +17,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
+import { runInProcess } from "./backup/jobs/run-in-process.ts";
 import {
   createDatabase,
   KEY,
@@ -34,11 +34,6 @@ vi.mock("#agent/backup/jobs/run-job.ts");
 
 const HISTORY = { applied: [{ put: buildPut("a") }], pending: [{ put: buildPut(LEFT_KEY, "a1") }] };
 const OTHER_KEY = new TokenKey();
-
-async function runInProcess(name: keyof Jobs, input: unknown): Promise<never> {
-  const job = Reflect.get(await JOBS[name](), name) as (given: unknown) => Promise<never>;
-  return job(input);
-}
 
 beforeEach(() => {
   vi.mocked(runJob).mockImplementation(runInProcess);

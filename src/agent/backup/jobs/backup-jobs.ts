@@ -25,7 +25,7 @@ import { toTemporaryPath } from "#lib/files/write-file.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
-import { applyPieces } from "../pieces/apply-pieces.ts";
+import { type AppliedLeases, applyPieces } from "../pieces/apply-pieces.ts";
 import { PieceStore } from "../pieces/piece-store.ts";
 import { ChainRecorder, RESPONSE_BYTES_MAX } from "../pieces/record-chain.ts";
 import { explainSnapshotError, listSharedDisks, readClusterHead, saveSnapshot } from "../save-snapshot.ts";
@@ -162,15 +162,18 @@ interface FetchInput extends BackupStoreAccess {
  * Downloads a backup, reads all its keys, and applies its pieces. `file` only appears if all of that succeeds.
  * @throws BackupError; RefusedError backup_damaged, backup_missing
  */
-export async function fetchBackup(input: FetchInput): Promise<void> {
+export async function fetchBackup(input: FetchInput): Promise<AppliedLeases> {
   const { name, file, reach, keepsHistory = true } = input;
   const store = await openStore(input);
   const from = toTemporaryPath(file);
   try {
     const backup = await store.download(name, from);
     await checkBackup(name, from);
-    if (reach === undefined) return moveDurably(from, file);
-    await applyPieces(await PieceStore.open(input), {
+    if (reach === undefined) {
+      moveDurably(from, file);
+      return { guessedLeases: 0 };
+    }
+    return await applyPieces(await PieceStore.open(input), {
       backup,
       from,
       to: file,

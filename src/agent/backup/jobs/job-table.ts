@@ -12,6 +12,10 @@ export const JOBS = {
   recordChain: () => import("./backup-jobs.ts"),
   pruneBackups: () => import("./backup-jobs.ts"),
   backUpStopped: () => import("./replay-jobs.ts"),
+  previewLeases: () => import("./preview-jobs.ts"),
+  fetchKeys: () => import("./preview-jobs.ts"),
+  compareKeys: () => import("./key-jobs.ts"),
+  writeKeys: () => import("./key-jobs.ts"),
 };
 
 /**

@@ -120,6 +120,8 @@ const ADVICE = "check that the location works, and that this machine can reach i
 const ACTIONS = {
   listBackups: "list the backups",
   fetchBackup: "fetch a backup",
+  previewLeases: "fetch a backup",
+  fetchKeys: "fetch a backup",
   backUpRunning: "store a backup",
   backUpStopped: "store a backup",
   recordChain: "continue the pieces",

@@ -38,8 +38,13 @@ export interface PieceApplication {
   readonly keepsHistory: boolean;
 }
 
+export interface AppliedLeases {
+  /** The number of leases whose TTL is in neither the backup nor its pieces. */
+  readonly guessedLeases: number;
+}
+
 /** @throws the errors of `PieceStore.read`, of `rewind` and of `writeFileDurably`. */
-export async function applyPieces(store: PieceStore, application: PieceApplication): Promise<void> {
+export async function applyPieces(store: PieceStore, application: PieceApplication): Promise<AppliedLeases> {
   const { backup, from, to, revision, keepsHistory } = application;
   const database = BboltReader.open(from);
   const pieces = new SpooledPieces(toTemporaryPath(to), backup.revision, revision);
@@ -47,8 +52,10 @@ export async function applyPieces(store: PieceStore, application: PieceApplicati
     const isRewound = revision <= backup.revision;
     if (!isRewound) await store.read(backup, revision, (piece) => pieces.add(piece));
     const history = isRewound ? rewind(database, revision) : append(database, pieces, keepsHistory);
-    const { chunks } = layOutFile(buildBuckets(database, pieces, history));
+    const { items, guessedLeases } = listLeases(database, pieces, history.changed.values());
+    const { chunks } = layOutFile(buildBuckets(database, history, items));
     await writeFileDurably(to, 0o600, withHash(chunks()));
+    return { guessedLeases };
   } finally {
     database.close();
     pieces.close();
@@ -143,13 +150,18 @@ function rewind(database: BboltDatabase, revision: number): History {
   function* listRevisions(): Generator<BboltItem> {
     for (const item of database.items("key")) if (decodeRevisionKey(item.key).main <= revision) yield item;
   }
-  const changed = new Map<string, LastPut>();
-  for (const { value } of listRevisions()) {
+  return { listRevisions, changed: findLeasedKeys(listRevisions()) };
+}
+
+/** Returns the keys, in Latin-1, that have a lease after these items of the bucket `key`. A deletion has no lease. */
+export function findLeasedKeys(revisions: Iterable<BboltItem>): ReadonlyMap<string, LastPut> {
+  const leased = new Map<string, LastPut>();
+  for (const { value } of revisions) {
     const { key, modRevision, lease } = decodeKeyValue(value);
-    if (lease === 0n) changed.delete(decodeLatin1(key));
-    else changed.set(decodeLatin1(key), { revision: modRevision, lease });
+    if (lease === 0n) leased.delete(decodeLatin1(key));
+    else leased.set(decodeLatin1(key), { revision: modRevision, lease });
   }
-  return { listRevisions, changed };
+  return leased;
 }
 
 function append(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: boolean): History {
@@ -174,10 +186,9 @@ function append(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: bo
 
 function buildBuckets(
   database: BboltDatabase,
-  pieces: SpooledPieces,
-  { listRevisions, changed }: History,
+  { listRevisions }: History,
+  leases: readonly BboltItem[],
 ): BboltBucket[] {
-  const leases = listLeases(database, pieces, changed.values());
   const others = database.listBuckets().filter((name) => name !== "key" && name !== "lease");
   return [
     { name: "key", items: listRevisions },
@@ -187,17 +198,26 @@ function buildBuckets(
 }
 
 /** Returns the backup's leases, and the newer ones that have a key. etcd would never delete a key whose lease is missing. */
-function listLeases(database: BboltDatabase, pieces: SpooledPieces, puts: Iterable<LastPut>): BboltItem[] {
+function listLeases(
+  database: BboltDatabase,
+  pieces: SpooledPieces,
+  puts: Iterable<LastPut>,
+): AppliedLeases & { readonly items: readonly BboltItem[] } {
   const leases = new Map(Array.from(database.items("lease"), ({ value }) => [decodeLease(value).id, value]));
+  let guessedLeases = 0;
   for (const { lease: id } of puts) {
     if (id === 0n) continue;
-    const item = pieces.leases.get(id) ?? leases.get(id) ?? pieces.guesses.get(id);
-    leases.set(id, item ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })));
+    const known = pieces.leases.get(id) ?? leases.get(id);
+    if (known === undefined) guessedLeases += 1;
+    leases.set(
+      id,
+      known ?? pieces.guesses.get(id) ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })),
+    );
   }
   const items = Array.from(leases, ([id, value]) => {
     const key = Buffer.alloc(8);
     key.writeBigInt64BE(id);
     return { key, value };
   });
-  return items.toSorted((a, b) => compareBytes(a.key, b.key));
+  return { items: items.toSorted((a, b) => compareBytes(a.key, b.key)), guessedLeases };
 }

@@ -2,6 +2,8 @@
 import { parseJsonObject } from "#lib/json-object.ts";
 import { REPAIR_CORRUPTION } from "#wire/health/check-space.ts";
 
+/** The prefix of all these keys. */
+export const INTERNAL_PREFIX = "/_quorate/";
 /** Held with a lease during each member change. */
 export const JOIN_LOCK_KEY = "/_quorate/join/lock";
 /** Holds a JoinRecord as JSON. */

@@ -46,8 +46,26 @@ test.for(selectPrograms("etcd 3.5", "etcd 3.7", "quorate node"))(
       new RegExp(`compacted .*use --revision ${wanted},`),
     );
 
+    const refused = await fleet.operate("restore", `--revision=${compacted}`);
+    expectExit(refused, 1, new RegExp(`no data was changed: .*use --revision ${wanted},`));
+
+    const reset = await fleet.operate(
+      "restore",
+      "--yes",
+      `--revision=${wanted}`,
+      "--prefix=key",
+      "--overwrite",
+    );
+    expectExit(reset, 0, /a disk was rolled back.*OVERWRITTEN: 1 key \("key"\).*Done: restored 1 key/s);
+    expect(await fleet.get(host, "key")).toBe("wanted");
+    await fleet.put(host, "key", "later");
+
     const restored = await fleet.operate("restore", "--yes", `--revision=${wanted}`);
-    expectExit(restored, 0, /a disk was rolled back.*without its later writes.*Done/s);
+    expectExit(
+      restored,
+      0,
+      /a disk was rolled back.*without its later writes.*come back: 1 key \("lock"\).*TTL of 1 lease.*Done/s,
+    );
     expect(await fleet.get(host, "key")).toBe("wanted");
     expect(await fleet.etcdctl(host, "lease", "timetolive", "--keys", lease)).toMatch(/TTL\(60s\).*\[lock\]/);
   },

@@ -77,7 +77,7 @@ test("a fetched snapshot has all its pieces or is absent, wherever the command c
   const stored = openChains(location);
   const backup = await stored.addBackup(1, {}, await createDatabase([]));
   await stored.addPiece(backup, 2, 9);
-  const fetchInto = (folder: string): Promise<void> =>
+  const fetchInto = (folder: string): Promise<unknown> =>
     fetchBackup({
       location,
       keys: KEYS,

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { formatPlan, formatSources, listPlanWarnings } from "#agent/recovery/format-plan.ts";
 import type { Reach } from "#agent/rules/backups/pieces.ts";
+import type { LeaseSummary } from "#agent/rules/backups/restored-keys.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import {
@@ -130,9 +131,23 @@ describe("the sentences of a plan", () => {
       "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.",
       "Every write of the 60 minutes since then WILL BE LOST, and so will all v2 keys.",
       "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.",
+      expect.stringMatching(/^Every key that had a lease comes back with it. LOCKS AND LEADERSHIPS RETURN/),
       "The cluster is unavailable until the new one has started.",
       "The current state is backed up first, and each machine keeps its current data in an aside-… folder.",
     ]);
+  });
+
+  it("count the leased keys that return, and offer --prefix if the cluster serves", () => {
+    const show = (leases: LeaseSummary): string => {
+      const restore = plan([serve(makeSurvivor(1, {}, BACKUP))], { time: "latest", size: 1 });
+      return formatPlan(restore, { gone: [], time: "latest" }, NOW, leases).join("\n");
+    };
+    const leasedKeys = { count: 2, examples: ["/service/leader"] };
+    expect(show({ leasedKeys, guessedLeases: 1 })).toMatch(
+      /come back: 2 keys \("\/service\/leader", …\).*first stop the applications.*lack the TTL of 1 lease,.*use --prefix/s,
+    );
+    expect(show({ leasedKeys, guessedLeases: 0 })).not.toContain("TTL");
+    expect(show({ leasedKeys: { count: 0, examples: [] }, guessedLeases: 0 })).not.toContain("lease");
   });
 
   it("do not promise that a stopped member's backup has every write up to its time", () => {

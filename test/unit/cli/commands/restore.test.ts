@@ -26,6 +26,13 @@ it.for([
   ["--join-url JOIN_URL --time latest --backup-from backups", "is a relative path"],
   ["--join-url JOIN_URL --time latest --from-cluster OPEN_URL", "is an open token, which has no backups"],
   ["--join-url JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
+  ["--join-url JOIN_URL --prefix /app/", "--time is missing"],
+  ["--join-url JOIN_URL --time latest --yes --prefix=", "--prefix is empty"],
+  ["--join-url JOIN_URL --time latest --overwrite", "--overwrite needs --prefix"],
+  [
+    "--join-url JOIN_URL --time latest --prefix /app/ --gone a",
+    "--gone and --prefix cannot be used together",
+  ],
   ["--join-url OPEN_URL --time latest", "open token"],
   ["--time latest", "the join URL is missing"],
 ] as const)("`quorate restore %s` is a usage error that says: %s", async ([flags, expected]) => {

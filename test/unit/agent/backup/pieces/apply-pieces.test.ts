@@ -42,7 +42,7 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
   ]);
   const folder = createTemporaryFolder();
   const file = join(folder, "snapshot.db");
-  await fetchBackup({
+  const { guessedLeases } = await fetchBackup({
     location,
     keys: KEYS,
     name: backup.name,
@@ -59,6 +59,7 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
         `${main}.${sub} ${isTombstone ? "-" : ""}${decodeLatin1(decodeKeyValue(value).key)}`,
     ),
     leases: database.values("lease").map((value) => `${decodeLease(value).id}: ${decodeLease(value).ttl} s`),
+    guessedLeases,
   }));
 }
 
@@ -66,6 +67,7 @@ test("each event up to the revision is appended once, and a key's lease exists e
   expect(await fetchUpTo(5, true)).toEqual({
     revisions: ["2.0 a", "3.0 b", "4.0 c", "4.1 -a", "5.0 d"],
     leases: ["8: 60 s", "-7: 900 s"],
+    guessedLeases: 1,
   });
 });
 
@@ -81,8 +83,8 @@ test("a revision that the pieces do not reach is an error", async () => {
   await expect(fetchUpTo(8, true)).rejects.toMatchObject({ code: "backup_missing" });
 });
 
-test("a guess never replaces a known TTL", async () => {
-  expect((await fetchUpTo(7, true)).leases).toEqual(["9: 3600 s", "-7: 900 s"]);
+test("a guess never replaces a known TTL, and is counted", async () => {
+  expect(await fetchUpTo(7, true)).toMatchObject({ leases: ["9: 3600 s", "-7: 900 s"], guessedLeases: 1 });
 });
 
 test("a revision from a stopped member's backup has none of the later writes in that member's log", async () => {

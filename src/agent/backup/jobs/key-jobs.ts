@@ -1,0 +1,161 @@
+/** The jobs that compare a backup's keys with the running cluster, and write them back with ordinary transactions. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { createOwnConnector } from "#agent/member/own-connector.ts";
+import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
+import { type KeyState, type KeySummary, listWrittenStates } from "#agent/rules/backups/restored-keys.ts";
+import type { MemberIds } from "#agent/rules/machine-status.ts";
+import { compareBytes } from "#lib/bytes/bytes.ts";
+import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
+import { useNameServers } from "#lib/resolver.ts";
+import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import type { MemberConnection } from "#wire/etcd/member-connection.ts";
+import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decoded } from "#wire/proto/wire.ts";
+import { type KeyRow, KeyTable } from "./key-table.ts";
+
+export interface MemberJobInput {
+  readonly settings: AgentSettings;
+  /** The job fails if another member answers, for example after a restore of the whole cluster. */
+  readonly member: MemberIds;
+  readonly tableFile: string;
+}
+
+/**
+ * The limits of one transaction. By default, etcd accepts 128 operations and 1.5 MiB, but the cluster's other clients
+ * wait while it applies them.
+ */
+const BATCH = { count: 64, bytes: 256 * 1024 };
+/** After this time, a job returns, so that the operator sees its progress. */
+const WORK_MS = 3000;
+const CALL_TIMEOUT_MS = 10_000;
+/** A transaction is repeated for long enough to outlast an election, or a restart of the member. */
+const RETRY = { pauseMs: 500, limitMs: 30_000 };
+
+/** Compares some more keys with the cluster. @throws EnvironmentError not_restored */
+export function compareKeys(input: MemberJobInput): Promise<KeySummary> {
+  return processKeys(input, ["unread"], toRead, (row, response) => {
+    const current = getPair(response);
+    return { state: compareKey(row, current), seenRevision: current?.modRevision ?? 0 };
+  });
+}
+
+function compareKey({ value }: KeyRow, current: KeyValue | undefined): KeyState {
+  if (current === undefined) return "missing";
+  if (current.lease !== 0n) return "leased";
+  return compareBytes(current.value, value) === 0 ? "equal" : "changed";
+}
+
+/** Writes some more keys, each only if it is still as the comparison has found it. @throws EnvironmentError not_restored */
+export function writeKeys(input: MemberJobInput & { readonly overwrites: boolean }): Promise<KeySummary> {
+  return processKeys(input, listWrittenStates(input.overwrites), toWrite, (row, { responseTxn }) => {
+    // If the response to a transaction is lost, its repetition finds the key changed, but with the right value.
+    const isRestored =
+      responseTxn?.succeeded || compareKey(row, getPair(responseTxn?.responses[0])) === "equal";
+    return { state: isRestored ? "restored" : "conflict", seenRevision: row.seenRevision };
+  });
+}
+
+function toRead({ key }: KeyRow): rpc.RequestOp {
+  return rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+}
+
+/** Each key gets a nested transaction, so that one conflict does not fail the whole batch. */
+function toWrite(row: KeyRow): rpc.RequestOp {
+  const { key, value, seenRevision: modRevision } = row;
+  const isUnchanged = rpc.newCompare({
+    key,
+    target: rpc.CompareTarget.mod,
+    result: rpc.CompareResult.equal,
+    modRevision,
+  });
+  const put = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key, value }) });
+  return rpc.newRequestOp({ requestTxn: { compare: [isUnchanged], success: [put], failure: [toRead(row)] } });
+}
+
+function getPair(response: rpc.ResponseOp | undefined): KeyValue | undefined {
+  return decoded(response?.responseRange?.kvs[0]);
+}
+
+/** Sends one operation for each key with one of these states, a batch at a time, and records the key's next state. */
+async function processKeys(
+  input: MemberJobInput,
+  states: readonly KeyState[],
+  toOperation: (row: KeyRow) => rpc.RequestOp,
+  judge: (row: KeyRow, response: rpc.ResponseOp) => Pick<KeyRow, "state" | "seenRevision">,
+): Promise<KeySummary> {
+  const table = new KeyTable(input.tableFile);
+  const member = new RetryingMember(input);
+  try {
+    for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs; ) {
+      const rows = table.takeBatch(states, BATCH);
+      if (rows.length === 0) break;
+      const responses = await member.send(rows.map(toOperation));
+      table.inTransaction(() => {
+        for (const [at, row] of rows.entries()) {
+          const response = responses[at];
+          if (response === undefined)
+            throw new EnvironmentError("not_restored", "the member's response is incomplete");
+          table.update({ key: row.key, ...judge(row, response) });
+        }
+      });
+    }
+    return table.summarize();
+  } finally {
+    member.close();
+    table.close();
+  }
+}
+
+/** Repeats a transaction even if its outcome is unknown, which is safe because each of its writes is conditional. */
+class RetryingMember {
+  readonly #connect: () => Promise<MemberConnection>;
+  #connection: MemberConnection | undefined;
+
+  constructor({ settings, member }: MemberJobInput) {
+    useNameServers(settings.nameServers);
+    this.#connect = createOwnConnector(settings, member, new AbortController().signal);
+  }
+
+  async send(operations: readonly rpc.RequestOp[]): Promise<readonly rpc.ResponseOp[]> {
+    const request = { compare: [], success: [...operations], failure: [] };
+    for (const untilMs = performance.now() + RETRY.limitMs; ; await sleep(RETRY.pauseMs)) {
+      try {
+        this.#connection ??= await this.#connect();
+        const { responses } = await this.#connection.call(
+          rpc.KV.Txn,
+          request,
+          performance.now() + CALL_TIMEOUT_MS,
+        );
+        return responses;
+      } catch (error) {
+        this.close();
+        if (!isTemporary(error) || performance.now() >= untilMs) throw explainFailure(error);
+      }
+    }
+  }
+
+  close(): void {
+    this.#connection?.close();
+    this.#connection = undefined;
+  }
+}
+
+function isTemporary(error: unknown): boolean {
+  if (error instanceof EtcdError) return error.outcome !== "rejected" && !error.is("noSpace");
+  return hasCode(error, "cluster_unavailable");
+}
+
+function explainFailure(cause: unknown): unknown {
+  if (!(cause instanceof EtcdError)) return cause;
+  const problem = `the member has failed a transaction: ${toProblem(cause).problem}`;
+  return new EnvironmentError("not_restored", problem, { advice: adviseOn(cause), cause });
+}
+
+function adviseOn(error: EtcdError): string {
+  if (error.is("permissionDenied") || error.is("userEmpty") || error.is("authFailed"))
+    return "give `quorate join` an ETCDCTL_USER or ETCDCTL_CERT with the root role";
+  if (error.is("tooManyOps") || error.is("requestTooLarge"))
+    return "raise the members' --max-txn-ops to at least 128, or their --max-request-bytes above the largest value";
+  return "see `quorate status`";
+}
