@@ -184,10 +184,12 @@ function formatJson({ rows, findings, ...cluster }: ClusterVerdict, page: string
   return JSON.stringify({ ...cluster, lastBackup, page, machines: rows, findings }, undefined, 2).split("\n");
 }
 
-function formatText(
-  { state, clusterId, lastBackup, backupLagMs, rows, findings, rotation, upgrade }: ClusterVerdict,
-  page: string,
-): readonly string[] {
+function formatText(verdict: ClusterVerdict, page: string): readonly string[] {
+  const { state, clusterId, lastBackup, backupLagMs, rows, findings, rotation, upgrade } = verdict;
+  const lag =
+    backupLagMs === undefined
+      ? "no agent knows yet how far it reaches"
+      : `complete up to ${formatAge(backupLagMs)} ago`;
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
   const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);
   return [
@@ -202,7 +204,7 @@ function formatText(
         ]),
     `${clusterId === undefined ? "The cluster" : `Cluster ${clusterId}`} is ${state}.`,
     ...(lastBackup === undefined ? [] : [`Last backup: ${formatTime(lastBackup)}`]),
-    ...(backupLagMs === undefined ? [] : [`Continuous backup: complete up to ${formatAge(backupLagMs)} ago`]),
+    ...(verdict.hasContinuousBackup ? [`Continuous backup: ${lag}`] : []),
     ...(upgrade === undefined || state !== "healthy" ? [] : [`Next upgrade: ${upgrade}`]),
     `Page: ${page}`,
   ];

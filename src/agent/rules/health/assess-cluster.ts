@@ -50,8 +50,9 @@ export interface ClusterVerdict {
   readonly size: number | undefined;
   /** When the newest known backup was taken, in milliseconds since 1970. */
   readonly lastBackup: number | undefined;
-  /** The age of the newest state that continuous backup has stored. Undefined if it is off, or has only just begun. */
+  /** The age of the newest state that continuous backup has stored. Undefined if it is off, or if no agent knows yet. */
   readonly backupLagMs?: number | undefined;
+  readonly hasContinuousBackup: boolean;
   /** One for each machine that has answered and for each member that has not, sorted by name. */
   readonly rows: readonly StatusRow[];
   readonly findings: readonly Finding[];
@@ -110,6 +111,7 @@ export function assessCluster(survey: MachineSurvey, hints: TokenHints): Cluster
     size: view.size,
     lastBackup: Math.max(...backups) || undefined,
     backupLagMs: lags.length === 0 ? undefined : Math.min(...lags),
+    hasContinuousBackup: view.machines.some(({ pieces }) => pieces !== undefined),
     rows: rows.toSorted((a, b) => compareNames(a.name, b.name)),
     findings: hasAnswers ? findings : own,
     rotation,

@@ -200,6 +200,18 @@ test("a machine whose registration is replaced by a later one with its name stop
   await expect(founding.begin()).rejects.toThrow("duplicate name");
 });
 
+test("a machine with another founder's address, as behind NAT, is told about --address", async () => {
+  const other = key.sign({
+    purpose: "registration",
+    time: start,
+    name: "b",
+    peerUrls: getPeerUrls("a"),
+    nonce: "b".repeat(32),
+  });
+  const { founding } = machine(() => ({ descriptor: descriptor(3), registrations: [other] }));
+  await expect(founding.begin()).rejects.toThrow(/duplicate url.*--address, which behind NAT/);
+});
+
 test("a newcomer whose founders have never reported learns that it may need a new token", async () => {
   const { founding } = machine(() => ({ descriptor: descriptor(1), registrations: [registration("b")] }));
   expect(await founding.previewStep()).toEqual({

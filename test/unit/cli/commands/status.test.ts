@@ -30,6 +30,12 @@ it("prints a healthy cluster's table and its page, without the secret and withou
   expect(code).toBe(0);
 });
 
+it("says so if the lag of continuous backup is unknown", async () => {
+  const { address } = await openAgent({ pieces: { intervalMs: 10_000 } });
+  const { stdout } = await runStatus(["--machine", address]);
+  expect(stdout).toContain("Continuous backup: no agent knows yet how far it reaches");
+});
+
 it("exits with 1 for a degraded cluster, and escapes what its machines say", async () => {
   const reason = "a\u001b[2J\u009b\nb";
   const { address } = await openAgent({
