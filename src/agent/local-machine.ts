@@ -19,6 +19,8 @@ import {
   rememberMember,
   toDataStatus,
 } from "./rules/agent-state.ts";
+import { rewindPastDamaged } from "./rules/backups/restore-target.ts";
+import type { BackupState } from "./rules/backups/restored-keys.ts";
 import { listAgentAddresses, toContact } from "./rules/contact.ts";
 import { isReplaced } from "./rules/lineage.ts";
 import {
@@ -38,6 +40,7 @@ import {
 } from "./rules/machine-status.ts";
 import { MemberFailures } from "./rules/member-failures.ts";
 import { sharesUrl } from "./rules/members.ts";
+import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
@@ -79,7 +82,7 @@ export class LocalMachine implements AgentContext {
   #listing:
     | { readonly origin: string; readonly backups: Omit<BackupListing, "damaged"> | undefined }
     | undefined;
-  #damagedBackups: readonly string[] = [];
+  #damagedBackups: readonly { readonly name: string; readonly origin: string }[] = [];
 
   /** Reads the disk, and writes nothing. @throws the errors of `Disk`. */
   constructor(machine: Machine, token: TokenReader, signal: AbortSignal) {
@@ -225,13 +228,15 @@ export class LocalMachine implements AgentContext {
     for (const kind of ["report", "healing", "backup", "space"] as const) this.#faults.delete(kind);
   }
 
-  /** Waits for work that reads a backup. If that finds it damaged, later plans skip the backup. */
-  async noteDamage<T>(name: string, work: Promise<T>): Promise<T> {
+  /** Waits for work that reads a backup. If that finds it damaged, later plans skip the backup in that location. */
+  async noteDamage<T>({ name, origin }: BackupState, work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (cause) {
       if (!hasCode(cause, "backup_damaged")) throw cause;
-      this.#damagedBackups = [...this.#damagedBackups, name].slice(-DAMAGED_MAX);
+      this.#damagedBackups = [...this.#damagedBackups, { name, origin: identifyOrigin(origin) }].slice(
+        -DAMAGED_MAX,
+      );
       throw new RefusedError("backup_damaged", toProblem(cause).problem, {
         advice: "run the command again to skip that backup",
         cause,
@@ -273,10 +278,11 @@ export class LocalMachine implements AgentContext {
   }
 
   async #listBackups({ origin, reusesListing, pieces }: InspectionQuery): Promise<BackupListing | undefined> {
-    const key = `${origin?.location} ${origin?.keys?.token}`;
+    const key = identifyOrigin(origin);
+    const damaged = this.#damagedBackups.filter((each) => each.origin === key).map(({ name }) => name);
     if (!reusesListing || this.#listing?.origin !== key) {
       const backups = await this.machine.disk.listBackups(origin, this.#signal, pieces).then(
-        (found) => found && { found },
+        (found) => found && { found: rewindPastDamaged(found, damaged, pieces?.target) },
         (error: unknown) => {
           if (!isExpectedError(error)) throw error;
           return { found: [], problem: error.message };
@@ -285,7 +291,7 @@ export class LocalMachine implements AgentContext {
       this.#listing = { origin: key, backups };
     }
     const { backups } = this.#listing;
-    return backups && { ...backups, damaged: this.#damagedBackups };
+    return backups && { ...backups, damaged };
   }
 
   async #readMember(): Promise<void> {
@@ -374,4 +380,8 @@ export class LocalMachine implements AgentContext {
       time: clock.date(),
     };
   }
+}
+
+function identifyOrigin(origin: BackupOrigin | undefined): string {
+  return `${origin?.location} ${origin?.keys?.token}`;
 }

@@ -174,12 +174,12 @@ export class Supervisor implements AgentApi {
 
   previewLeases(backup: BackupState): Promise<LeaseSummary> {
     const summary = this.#machine.previews.previewLeases(backup, this.#stopping.signal);
-    return this.#local.noteDamage(backup.name, summary);
+    return this.#local.noteDamage(backup, summary);
   }
 
   restorePrefix(order: PrefixOrder): Promise<KeySummary> {
     const summary = this.#machine.previews.restorePrefix(order, this.#stopping.signal);
-    return order.step.type === "fetch" ? this.#local.noteDamage(order.step.backup.name, summary) : summary;
+    return order.step.type === "fetch" ? this.#local.noteDamage(order.step.backup, summary) : summary;
   }
 
   discardPrefix({ id }: Pick<PrefixOrder, "id">): Promise<void> {

@@ -129,11 +129,10 @@ export class AttemptDriver {
           advice: `${AGAIN}; ${WITHOUT_SERVICE}`,
         },
       );
-    if (source.backup !== undefined)
-      await this.#local.noteDamage(
-        source.backup,
-        disk.fetchBackup(source.backup, request.origin, signal, reach),
-      );
+    if (source.backup !== undefined) {
+      const fetching = disk.fetchBackup(source.backup, request.origin, signal, reach);
+      await this.#local.noteDamage({ name: source.backup, origin: request.origin }, fetching);
+    }
 
     this.#beginStep("freeze");
     const frozen = await this.#freeze(before, signal);

@@ -38,7 +38,7 @@ const STOP_LOCK_HOLDERS =
 const OFFER_PREFIX =
   "If you only need some deleted or overwritten keys back, use --prefix instead, which stops no member and keeps all other writes.";
 
-const LATEST_HAS_MISTAKES =
+export const LATEST_HAS_MISTAKES =
   "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.";
 
 /** A smaller difference between two clocks is not worth the operator's attention. */
@@ -200,10 +200,19 @@ export function listBackupWarnings(
   const warnings = machines.flatMap((machine) => [
     ...warnOfClock(machine, isTimed),
     ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
+    ...warnOfDamage(machine),
   ]);
   return chosen === undefined
     ? warnings
     : [...warnings, ...warnOfShortfall(chosen, sources, machines, target)];
+}
+
+function warnOfDamage({ name, backups }: AnsweringMachine): readonly string[] {
+  const damaged = backups?.found.filter((backup) => backups.damaged.includes(backup.name)) ?? [];
+  return damaged.map(
+    ({ time }) =>
+      `The backup of ${formatTime(time)} is skipped, because ${name} has found it damaged. If you have repaired it, restart \`quorate join\` there.`,
+  );
 }
 
 /** @param isTimed Whether the plan relies on the times at which single writes arrived. */

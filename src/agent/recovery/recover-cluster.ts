@@ -135,11 +135,12 @@ export async function recoverCluster(io: RecoveryIo, wanted: Omit<RecoveryReques
  * @returns undefined if the leases are unknown.
  */
 async function previewLeases(
-  { network, signal }: RecoveryIo,
+  { network, signal, print }: RecoveryIo,
   { source: { machine, backup } }: FullPlan,
   { time, origin }: RecoveryRequest,
 ): Promise<LeaseSummary | undefined> {
   if (time === undefined || backup === undefined) return undefined;
+  print(`${machine.name} is opening the backup, to see which keys have a lease`);
   const state = { name: backup.name, origin, reach: getAppliedPieces(backup) };
   try {
     return await network.connect(machine.address, signal).previewLeases(state);

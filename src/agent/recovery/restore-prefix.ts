@@ -21,7 +21,7 @@ import { type ClusterStatus, toClusterStatus } from "../rules/health/cluster-sta
 import { checkRoomForKeys, choosePrefixSource, type PrefixSource } from "../rules/recovery/plan-prefix.ts";
 import { type BackupOrigin, formatTarget, type RestoreTarget } from "../rules/recovery/recovery-request.ts";
 import { listBackupSources } from "../rules/recovery/recovery-source.ts";
-import { formatKeys, joinNames, listBackupWarnings } from "./format-plan.ts";
+import { formatKeys, joinNames, LATEST_HAS_MISTAKES, listBackupWarnings } from "./format-plan.ts";
 import type { RecoveryIo } from "./recover-cluster.ts";
 
 export interface PrefixRequest extends RestoreTarget {
@@ -98,19 +98,35 @@ class PrefixRestore {
     for (const line of ["", ...formatPlan(planned, this.#request, describeReach(backup))]) print(line);
     const states = listWrittenStates(overwrites);
     const written = sumKeys(planned, states);
-    if (written.count === 0) return print("Nothing to restore.");
+    if (written.count === 0)
+      return print("Nothing to restore. If you miss any keys, choose a moment before they were deleted.");
 
-    const unchecked = checkRoomForKeys(view, written);
-    for (const line of formatEffects(written, unchecked)) print(line);
+    for (const line of formatEffects(written, view, checkRoomForKeys(view, written))) print(line);
     await raceWithAbort(confirmPlan(), signal);
-    // The database may have grown while the operator was reading.
-    checkRoomForKeys(await surveyAgain(), written);
-    const result = await this.#repeat({ type: "write", member, overwrites }, planned, states).catch(
-      (error: unknown) => Promise.reject(adviseRepeat(error, toExactTarget(backup))),
+    // The operator may have taken a long time to read the plan.
+    const current = await surveyAgain();
+    if (current.serving !== undefined && current.clusterId !== member.clusterId)
+      throw new RefusedError(
+        "not_restored",
+        "the whole cluster has been restored or recovered since the plan, so nothing was written",
+        { advice: "check whether the keys are still missing" },
+      );
+    checkRoomForKeys(current, written);
+    const { restored, conflict, oversized } = await this.#repeat(
+      { type: "write", member, overwrites },
+      planned,
+      states,
+    ).catch((error: unknown) => Promise.reject(adviseRepeat(error, toExactTarget(backup))));
+    if (conflict.count > 0) print(`Left alone, because of a change since the plan: ${formatKeys(conflict)}.`);
+    if (oversized.count === 0) return print(`Done: restored ${plural(restored.count, "key")}.`);
+    throw new RefusedError(
+      "not_restored",
+      `restored ${plural(restored.count, "key")}, but not ${formatKeys(oversized)}, because the transaction would exceed the members' --max-request-bytes`,
+      {
+        advice:
+          "raise that limit and repeat the restore, or copy the values by hand; see `quorate docs cluster/backup look-inside-a-backup`",
+      },
     );
-    if (result.conflict.count > 0)
-      print(`Left alone, because of a change since the plan: ${formatKeys(result.conflict)}.`);
-    print(`Done: restored ${plural(result.restored.count, "key")}.`);
   }
 
   async #fetch(): Promise<KeySummary> {
@@ -166,7 +182,7 @@ function adviseRepeat(cause: unknown, target: RestoreTarget): unknown {
 
 function formatPlan(
   keys: KeySummary,
-  { prefix, overwrites }: PrefixRequest,
+  { prefix, overwrites, time, revision, origin }: PrefixRequest,
   moment: string,
 ): readonly string[] {
   const rows: readonly (readonly [KeyState, string])[] = [
@@ -178,10 +194,12 @@ function formatPlan(
     ["equal", "Unchanged"],
     ["leased", "Skipped, because of a lease then or now"],
     ["internal", "Skipped, because quorate uses them"],
+    ["oversized", "Skipped, because the member rejects such a large request"],
   ];
   const total = plural(sumKeys(keys, KEY_STATES).count, "key");
   return [
-    `${JSON.stringify(prefix)} had ${total} at ${moment}.`,
+    `${origin?.keys === undefined ? "" : "In the OTHER CLUSTER's backups, "}${JSON.stringify(prefix)} had ${total} at ${moment}.`,
+    ...(time === "latest" && revision === undefined ? [LATEST_HAS_MISTAKES] : []),
     ...rows
       .filter(([state]) => keys[state].count > 0)
       .map(([state, text]) => `  ${text}: ${formatKeys(keys[state])}`),
@@ -191,10 +209,12 @@ function formatPlan(
 
 function formatEffects(
   { count, bytes }: { count: number; bytes: number },
+  { members }: ClusterStatus,
   unchecked: readonly string[],
 ): readonly string[] {
+  const names = joinNames(members.map(({ name, id }) => name || id));
   return [
-    `The restore writes ${plural(count, "key")} (${formatHumanBytes(bytes)}). It deletes nothing, and no member stops.`,
+    `The restore writes ${plural(count, "key")} (${formatHumanBytes(bytes)}) to the cluster of ${names}. It deletes nothing, and no member stops.`,
     "Keys that were deleted on purpose since then COME BACK TOO.",
     "The keys return a few at a time, with new revisions, so clients can see a partly restored prefix.",
     ...(unchecked.length === 0

@@ -12,6 +12,7 @@ import {
   findContinuousRange,
   getAppliedPieces,
   getReachTime,
+  markRewound,
 } from "#agent/rules/backups/restore-target.ts";
 import { explainGuesses } from "#agent/rules/backups/restored-keys.ts";
 import { collectBackups } from "#agent/rules/backups/summarize-backups.ts";
@@ -200,7 +201,10 @@ async function fetchIntact(
     } catch (error) {
       if (!hasCode(error, "backup_damaged")) throw error;
       printNote(`warning: ${getErrorMessage(error)}`);
-      backups = backups.filter((each) => each !== chosen);
+      backups = markRewound(
+        backups.filter((each) => each !== chosen),
+        target,
+      );
     }
   }
   throw new RefusedError("backup_missing", `${access.location} has no intact backup`, {

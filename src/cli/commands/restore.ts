@@ -82,6 +82,11 @@ function checkPrefixFlags(prefix: string, typed: ReadonlySet<string>): void {
     throw new UsageError("--prefix is empty", {
       advice: "set it to the start of the keys that you want back, such as /app/",
     });
+  // Node has already replaced the invalid bytes with this character, so the prefix would match nothing.
+  if (prefix.includes("\uFFFD"))
+    throw new UsageError("--prefix is not valid UTF-8", {
+      advice: "shorten it to the part before its first invalid byte",
+    });
   if (typed.has("overwrite") && prefix === "")
     throw new UsageError("--overwrite needs --prefix", {
       advice: "add --prefix with the start of the keys to reset",

@@ -1,4 +1,5 @@
 /** Asks the operator before a command changes a cluster. */
+import type { Socket } from "node:net";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
@@ -14,7 +15,11 @@ export async function confirmPlan(code: ErrorCode): Promise<void> {
 
 export async function promptUser(question: string): Promise<string> {
   process.stderr.write(toPrintable(question));
+  // A pipe that stays open would keep the command from ending. A file has neither method.
+  const stdin: Partial<Pick<Socket, "ref" | "unref">> = process.stdin;
+  stdin.ref?.();
   const answer = await readNextLine();
+  stdin.unref?.();
   if (!process.stdin.isTTY) process.stderr.write("\n");
   return answer.trim();
 }

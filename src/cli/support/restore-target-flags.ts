@@ -61,6 +61,6 @@ function parseTime(flag: string, given: string): number {
   if (day !== undefined && time >= 0 && new Date(day).toISOString().startsWith(day)) return time;
   throw new UsageError(given === "" ? `${flag} is missing` : `invalid ${flag} ${JSON.stringify(given)}`, {
     advice:
-      "set it to latest, to a time with its zone, such as 2026-01-31T08:00:00Z, or to an age, such as '10m ago'",
+      "set it to an age, such as '10m ago', to a time with its zone, such as 2026-01-31T08:00:00Z, or to latest",
   });
 }

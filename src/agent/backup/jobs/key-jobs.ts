@@ -90,13 +90,14 @@ async function processKeys(
     for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs; ) {
       const rows = table.takeBatch(states, BATCH);
       if (rows.length === 0) break;
-      const responses = await member.send(rows.map(toOperation));
+      const responses = await sendInParts(member, rows.map(toOperation));
       table.inTransaction(() => {
         for (const [at, row] of rows.entries()) {
           const response = responses[at];
-          if (response === undefined)
-            throw new EnvironmentError("not_restored", "the member's response is incomplete");
-          table.update({ key: row.key, ...judge(row, response) });
+          table.update({
+            ...row,
+            ...(response === undefined ? { state: "oversized" } : judge(row, response)),
+          });
         }
       });
     }
@@ -105,6 +106,21 @@ async function processKeys(
     member.close();
     table.close();
   }
+}
+
+/**
+ * Halves a transaction until it is within the member's limits, which may be lower than etcd's defaults.
+ * @returns undefined for an operation that is too large by itself, so that one key does not hold up all the later ones.
+ */
+async function sendInParts(
+  member: RetryingMember,
+  operations: readonly rpc.RequestOp[],
+): Promise<readonly (rpc.ResponseOp | undefined)[]> {
+  const responses = await member.send(operations);
+  if (responses !== undefined || operations.length === 1) return responses ?? [undefined];
+  const half = Math.ceil(operations.length / 2);
+  const first = await sendInParts(member, operations.slice(0, half));
+  return [...first, ...(await sendInParts(member, operations.slice(half)))];
 }
 
 /** Repeats a transaction even if its outcome is unknown, which is safe because each of its writes is conditional. */
@@ -117,7 +133,8 @@ class RetryingMember {
     this.#connect = createOwnConnector(settings, member, new AbortController().signal);
   }
 
-  async send(operations: readonly rpc.RequestOp[]): Promise<readonly rpc.ResponseOp[]> {
+  /** Returns one response for each operation, or undefined if the transaction is too large. */
+  async send(operations: readonly rpc.RequestOp[]): Promise<readonly rpc.ResponseOp[] | undefined> {
     const request = { compare: [], success: [...operations], failure: [] };
     for (const untilMs = performance.now() + RETRY.limitMs; ; await sleep(RETRY.pauseMs)) {
       try {
@@ -127,8 +144,10 @@ class RetryingMember {
           request,
           performance.now() + CALL_TIMEOUT_MS,
         );
-        return responses;
+        if (responses.length === operations.length) return responses;
+        throw new EnvironmentError("not_restored", "the member's response to a transaction is incomplete");
       } catch (error) {
+        if (isTooLarge(error)) return undefined;
         this.close();
         if (!isTemporary(error) || performance.now() >= untilMs) throw explainFailure(error);
       }
@@ -139,6 +158,12 @@ class RetryingMember {
     this.#connection?.close();
     this.#connection = undefined;
   }
+}
+
+function isTooLarge(error: unknown): boolean {
+  if (!(error instanceof EtcdError)) return false;
+  // Far above etcd's own limit, gRPC rejects the message first.
+  return error.is("tooManyOps") || error.is("requestTooLarge") || error.message.includes("larger than max");
 }
 
 function isTemporary(error: unknown): boolean {
@@ -155,7 +180,5 @@ function explainFailure(cause: unknown): unknown {
 function adviseOn(error: EtcdError): string {
   if (error.is("permissionDenied") || error.is("userEmpty") || error.is("authFailed"))
     return "give `quorate join` an ETCDCTL_USER or ETCDCTL_CERT with the root role";
-  if (error.is("tooManyOps") || error.is("requestTooLarge"))
-    return "raise the members' --max-txn-ops to at least 128, or their --max-request-bytes above the largest value";
   return "see `quorate status`";
 }

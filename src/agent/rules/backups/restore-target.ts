@@ -137,6 +137,20 @@ export function markRewound(backups: readonly ListedBackup[], target: RestoreTar
   });
 }
 
+/** Repeats `markRewound` without the damaged backups, because a later backup may have their revisions too. */
+export function rewindPastDamaged(
+  backups: readonly ListedBackup[],
+  damagedNames: readonly string[],
+  target: RestoreTarget | undefined,
+): readonly ListedBackup[] {
+  if (target === undefined || damagedNames.length === 0) return backups;
+  const intact = markRewound(
+    backups.filter(({ name }) => !damagedNames.includes(name)),
+    target,
+  );
+  return backups.map((backup) => intact.find(({ name }) => name === backup.name) ?? backup);
+}
+
 function compareRegularFirst(a: ListedBackup, b: ListedBackup): number {
   return Number(a.isOfStoppedMember === true) - Number(b.isOfStoppedMember === true);
 }

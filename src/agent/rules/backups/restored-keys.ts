@@ -42,6 +42,7 @@ export function explainGuesses(guessedLeases: number): string {
  * - `internal`: it belongs to quorate, and is skipped.
  * - `restored`: it has been written.
  * - `conflict`: it was not written, because somebody has changed it since the comparison.
+ * - `oversized`: it was not written, because the member rejects even a transaction with only this key.
  */
 export const KEY_STATES = [
   "unread",
@@ -52,6 +53,7 @@ export const KEY_STATES = [
   "internal",
   "restored",
   "conflict",
+  "oversized",
 ] as const;
 export type KeyState = (typeof KEY_STATES)[number];
 export type KeySummary = Readonly<Record<KeyState, KeyGroup>>;

@@ -182,7 +182,7 @@ function chooseBackup(
       type: "no-source",
       problem: "no machine that has answered finds an intact backup",
       advice:
-        "name their location with --backup-from, or start `quorate join` on a machine with the cluster's --backup-to",
+        "check that --backup-from names their location, as the machines see it, or start `quorate join` on a machine with the cluster's --backup-to",
       commands: [],
     };
   const best = pickBackup(target, sources, machines);

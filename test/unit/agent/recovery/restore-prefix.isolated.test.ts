@@ -10,6 +10,7 @@ import { BackupPreviews } from "#agent/recovery/backup-previews.ts";
 import { restorePrefix } from "#agent/recovery/restore-prefix.ts";
 import type { AgentApi } from "#agent/rules/agent-api.ts";
 import type { ListedBackup, MemberStatus } from "#agent/rules/machine-status.ts";
+import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { createUnavailableError } from "#wire/etcd/etcd-error.ts";
@@ -28,7 +29,7 @@ let member: Awaited<ReturnType<typeof startMachine>>;
 
 beforeAll(async () => {
   const peerUrl = await reserveUrl();
-  member = await startMachine("m1", peerUrl, `--initial-cluster=m1=${peerUrl}`);
+  member = await startMachine("m1", peerUrl, `--initial-cluster=m1=${peerUrl}`, "--max-txn-ops=40");
 });
 afterAll(() => member.stop());
 
@@ -69,6 +70,7 @@ interface RunOptions {
   /** Stands in for the operator, who accepts the plan afterwards. */
   readonly whileReading?: () => Promise<unknown>;
   readonly signal?: AbortSignal;
+  readonly origin?: BackupOrigin;
 }
 
 /** Takes a backup, and returns an agent that has it, with a function that runs the command. */
@@ -109,7 +111,7 @@ async function backUp() {
       print: (line: string) => void lines.push(line),
       confirmPlan: async () => void (await whileReading?.()),
     };
-    await restorePrefix(io, { prefix, overwrites, time: "latest" });
+    await restorePrefix(io, { prefix, overwrites, time: "latest", origin: options.origin });
     return lines.join("\n");
   };
   // However a restore ends, it leaves no copy of the keys behind.
@@ -192,6 +194,23 @@ test("many keys and large values are split into transactions that the member acc
   expect(await readAll()).toEqual(before);
 });
 
+test("a value that only just fits into a request is named, and does not hold up the keys after it", async () => {
+  await put({ "/big/a": "1", "/big/m": "m".repeat(1_572_820), "/big/z": "2" });
+  const { run } = await backUp();
+  await remove("/big/", "/big0");
+  await expect(run("/big/")).rejects.toThrow('restored 2 keys, but not 1 key ("/big/m")');
+  expect(await readAll()).toEqual({ "/big/a": "1", "/big/z": "2", other: "" });
+});
+
+test("the plan warns of the latest state, and says if the keys come from another cluster", async () => {
+  await put({ "/a": "1" });
+  const { run } = await backUp();
+  await remove("/a");
+  expect(await run("/", { origin: { keys: deriveBackupKeys(KEY) } })).toMatch(
+    /In the OTHER CLUSTER's backups, .*INCLUDES ANY MISTAKE.*to the cluster of m1\./s,
+  );
+});
+
 test("a transaction whose response is lost is repeated, and its keys count as restored", async () => {
   await put({ "/a": "1", "/b": "2" });
   const { run } = await backUp();
@@ -244,6 +263,12 @@ test("a restore that cannot be done says why, and changes nothing", async () => 
   const interruption = new AbortController();
   const whileReading = () => new Promise(() => interruption.abort(new Error("interrupted")));
   await expect(run("/", { whileReading, signal: interruption.signal })).rejects.toThrow("interrupted");
+  const replaceCluster = () =>
+    Promise.resolve((status.cluster = { clusterId: "c2", members: [makeMember(1)] }));
+  await expect(run("/", { whileReading: replaceCluster })).rejects.toThrow(
+    "restored or recovered since the plan",
+  );
+  status.cluster = undefined;
   truncateSync(file, 100);
   await expect(run("/")).rejects.toThrow("is damaged");
   status.role = "no-leader";

@@ -70,6 +70,28 @@ test("quorate backup lists a cluster's backups, skips a damaged one, and fetches
   expect(await runHere(["backup", "list", "--join-url", makeJoinUrl(new TokenKey())])).toEqual(listed);
 });
 
+test("quorate backup fetch takes a damaged backup's revision from the next backup", async () => {
+  const folder = createTemporaryFolder();
+  const key = new TokenKey();
+  const stored = new StoredChains(await openDestination(folder), deriveBackupKeys(key));
+  const first = await stored.addBackup(1, {}, await createDatabase([]));
+  await stored.addPiece(first, 2, 3);
+  await stored.addBackup(3, {}, await createDatabase([{ put: buildPut("a") }, { put: buildPut("b") }]));
+  truncateSync(join(folder, first.name), 50);
+  const file = join(folder, "fetched.db");
+  await runHere([
+    "backup",
+    "fetch",
+    file,
+    "--revision=2",
+    "--backup-from",
+    folder,
+    "--join-url",
+    makeJoinUrl(key),
+  ]);
+  expect(scanDatabase(file).revision).toBe(2);
+});
+
 test.for([
   ["backup fetch saved.db", "--backup-from is missing"],
   ["backup fetch --backup-from backups", "FILE is missing"],

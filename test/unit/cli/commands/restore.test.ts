@@ -28,6 +28,7 @@ it.for([
   ["--join-url JOIN_URL --time latest --from-cluster SAME_TOKEN_ELSEWHERE", "name the same cluster"],
   ["--join-url JOIN_URL --prefix /app/", "--time is missing"],
   ["--join-url JOIN_URL --time latest --yes --prefix=", "--prefix is empty"],
+  ["--join-url JOIN_URL --time latest --prefix /app/\uFFFD", "--prefix is not valid UTF-8"],
   ["--join-url JOIN_URL --time latest --overwrite", "--overwrite needs --prefix"],
   [
     "--join-url JOIN_URL --time latest --prefix /app/ --gone a",

@@ -1,0 +1,35 @@
+import { expect, test, vi } from "vitest";
+import { LocalMachine } from "#agent/local-machine.ts";
+import { createTokenReader } from "#agent/real-machine.ts";
+import { listBackupWarnings } from "#agent/recovery/format-plan.ts";
+import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { RUNNING } from "./backup/jobs/stored-machine.ts";
+import { openMachine, readJoin } from "./open-machine.ts";
+import { makeBackup, makeMachine } from "./rules/builders.ts";
+
+test("a damaged backup is only skipped in its own location, where the next backup then provides its revisions", async () => {
+  const command = readJoin(`-- etcd --data-dir=${createTemporaryFolder()}`);
+  const machine = openMachine(command);
+  const [newer, older] = [makeBackup(9), makeBackup(5)];
+  vi.spyOn(machine.disk, "listBackups").mockResolvedValue([newer, older]);
+  const local = new LocalMachine(machine, createTokenReader(command.settings, RUNNING), RUNNING);
+  const target = { time: "latest", revision: 5 } as const;
+  const list = async (origin?: BackupOrigin) =>
+    (await local.inspect({ origin, reusesListing: false, pieces: { target } })).backups;
+
+  const origin = { location: "/copy" };
+  const fetching = Promise.reject(new RefusedError("backup_damaged", "it is damaged"));
+  await expect(local.noteDamage({ name: older.name, origin }, fetching)).rejects.toThrow("skip that backup");
+
+  expect(await list()).toEqual({ found: [newer, older], damaged: [] });
+  const backups = await list(origin);
+  expect(backups).toMatchObject({
+    found: [{ reach: { revision: 5, isRewound: true } }, older],
+    damaged: [older.name],
+  });
+  expect(listBackupWarnings(undefined, [], [makeMachine(1, { backups })], target)).toEqual([
+    expect.stringContaining("is skipped, because m1 has found it damaged"),
+  ]);
+});
