@@ -232,10 +232,11 @@ export class LocalMachine implements AgentContext {
   /** Implements `AgentApi.inspect`. */
   async inspect(query: InspectionQuery): Promise<MachineStatus> {
     const { disk } = this.machine;
+    const listing = this.#listBackups(query);
     const [backups, aside, { member, found }] = await Promise.all([
-      this.#listBackups(query),
+      listing,
       disk.inspectAside(this.#signal),
-      this.#inspectUnlessServing(),
+      this.#inspectUnlessServing(listing),
     ]);
     this.#aside = aside;
     // The data may have been replaced during the inspection.
@@ -245,10 +246,12 @@ export class LocalMachine implements AgentContext {
   }
 
   /** Inspects the data unless the member keeps up with a leader, in which case its files change too quickly to be read. */
-  async #inspectUnlessServing(): Promise<{
+  async #inspectUnlessServing(listing: Promise<unknown>): Promise<{
     member: MemberStatus | undefined;
     found?: StoredData | undefined;
   }> {
+    // A plan takes a member that is behind the backups for a rollback, so its revision must not be older than the listing.
+    if (isServing(this.#member)) await listing;
     const { data, member } = await this.readStatus();
     if (isKeepingUp({ data, member })) return { member };
     const found = await this.machine.disk.inspectData(this.#signal);

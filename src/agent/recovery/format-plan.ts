@@ -20,12 +20,14 @@ import { nameSource } from "../rules/recovery/choose-source.ts";
 import type { FullPlan } from "../rules/recovery/confirm-plan.ts";
 import type { RecoveryDecision } from "../rules/recovery/plan-recovery.ts";
 import { formatTime, getTarget, type RecoveryRequest } from "../rules/recovery/recovery-request.ts";
-import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
+import { isAheadOfMembers, type RecoverySource } from "../rules/recovery/recovery-source.ts";
 
 const MAY_LACK_WRITES =
   "An earlier restore took this backup from one member's disk, so it also lacks any write that this member had missed.";
 const USERS_GO_BACK =
   "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+const ROLLED_BACK =
+  "The members lack writes that this backup has, so their disks were probably rolled back. The plan brings back those ABANDONED writes, and discards all that were made since the rollback.";
 
 const LATEST_HAS_MISTAKES =
   "That is the newest state in the backups, so it INCLUDES ANY MISTAKE made before then. To undo one, give an earlier --time or --revision.";
@@ -147,6 +149,8 @@ export function listPlanWarnings(
     ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
   ]);
   if (chosen !== undefined) warnings.push(...warnOfShortfall(chosen, decision, machines, request));
+  if (decision.type === "plan" && isAheadOfMembers(decision.source, decision.sources))
+    warnings.push(ROLLED_BACK);
   for (const { name, obstacle } of decision.type === "plan" ? decision.joins : [])
     if (obstacle !== undefined) warnings.push(`${name} cannot join the new cluster: ${obstacle.problem}.`);
   if (decision.type === "plan" && decision.isLossless) return warnings;

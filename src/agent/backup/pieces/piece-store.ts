@@ -23,7 +23,7 @@ import {
   markRewound,
 } from "#agent/rules/backups/restore-target.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -236,13 +236,14 @@ function omitAbandoned(
   backups: readonly ListedBackup[],
   target: RestoreTarget | undefined,
 ): Chain {
-  const next = findRollback(chain.backup, chain.reach, backups);
+  // The revisions of the backups in one destination never fall, so one below the chain's own has had a wrong clock.
+  const later = backups.filter(({ revision }) => revision >= chain.backup.revision);
+  const next = findRollback(chain.backup, chain.reach, later);
   if (next === undefined || target === undefined) return chain;
-  const rollback = explainRollback(chain.reach, next);
   // A revision can be in both histories, so only a time selects the abandoned one.
-  return target.time !== "latest" && target.time < next.time
-    ? { ...chain, reach: { ...chain.reach, rollback } }
-    : { ...chain, pieces: [], reach: { ...startReach(chain.backup), rollback } };
+  if (target.time !== "latest" && target.time < next.time) return chain;
+  const rollback = `${explainRollback(chain.reach, next)}; to get the abandoned writes, restore to a time before ${formatTime(next.time)}`;
+  return { ...chain, pieces: [], reach: { ...startReach(chain.backup), rollback } };
 }
 
 /** Also selects the closest backup of the cluster before, because the closest one may only come from a copy of that. */

@@ -81,18 +81,18 @@ export function followChain<Piece extends ListedPiece>(
 /** Allows for the rounding of a backup's time, and for the usual difference between two machines' clocks. */
 const ORDER_MARGIN_MS = 2000;
 
-/**
- * Returns the first backup that shows that the cluster has lost the end of this chain, as it does if its disks are rolled
- * back. Such a backup was taken after the chain's last write, and yet has a lower revision.
- */
+/** Whether a cluster that was seen in the state `next` had lost the state `end`, as it does if its disks are rolled back. */
+export function hasLost(end: HistoryPoint, next: Pick<HistoryPoint, "time" | "revision">): boolean {
+  return next.time > end.time + ORDER_MARGIN_MS && next.revision < end.revision;
+}
+
+/** Returns the first backup that shows that the cluster has lost the state `end`. */
 export function findRollback<
   Backup extends ChainId & HistoryPoint & { readonly isOfStoppedMember?: boolean | undefined },
->(owner: ChainId & HistoryPoint, end: HistoryPoint, listed: readonly Backup[]): Backup | undefined {
-  // The schedule never lets the revisions of backups fall, so one below the owner's only seems later by a wrong clock.
+>(owner: ChainId, end: HistoryPoint, listed: readonly Backup[]): Backup | undefined {
   return listed
     .filter(({ clusterId, isOfStoppedMember }) => clusterId === owner.clusterId && !isOfStoppedMember)
-    .filter(({ revision }) => revision >= owner.revision && revision < end.revision)
-    .filter(({ time }) => time > end.time + ORDER_MARGIN_MS)
+    .filter((backup) => hasLost(end, backup))
     .toSorted((a, b) => a.time - b.time)[0];
 }
 

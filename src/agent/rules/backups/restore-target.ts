@@ -1,6 +1,6 @@
 /** Chooses the backup for the moment or the revision that an operator asks for, and says how close it gets. Pure. */
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import { comparePositions, toGeneration } from "../lineage.ts";
+import { toGeneration } from "../lineage.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import {
   type AppliedPieces,
@@ -9,7 +9,7 @@ import {
   type RestoreTarget,
 } from "../recovery/recovery-request.ts";
 import { compareNewestFirst, findOriginal, MAY_BE_COPY } from "./backup-info.ts";
-import { getReach, type HistoryPoint, startReach } from "./pieces.ts";
+import { findRollback, getReach, type HistoryPoint, startReach } from "./pieces.ts";
 
 /** Whether a write with this time and revision is too late for the target. */
 export function isAfterTarget(
@@ -36,13 +36,10 @@ export function explainDelay(
   return `the recording of the pieces was held up ${span}, so writes from before your time may be left out; to include them, give a --revision`;
 }
 
-/** Says that a chain is left out, and how to get it. @param end The state after that chain. */
+/** Says how the backup `next` shows that the cluster has lost the state `end`. */
 export function explainRollback(end: HistoryPoint, next: HistoryPoint): string {
   const time = formatTime(Math.ceil(end.time / 1000) * 1000);
-  return (
-    `the cluster had revision ${end.revision} at ${time}, but only ${next.revision} at ${formatTime(next.time)}, so a disk was rolled back ` +
-    `or a clock was wrong; the abandoned writes are only in a restore to a time before ${formatTime(next.time)}`
-  );
+  return `the cluster had revision ${end.revision} at ${time}, but only ${next.revision} at ${formatTime(next.time)}, so a disk was rolled back or a clock was wrong`;
 }
 
 /** Whether the target is the time of the backup itself, which then needs no piece. @param backup From `listBefore`. */
@@ -58,11 +55,10 @@ export function listBefore<T extends ListedBackup>(backups: readonly T[], target
     ({ time, revision, reach }) =>
       reach?.isRewound || !isAfterTarget({ time: Math.floor(time / 1000) * 1000, revision }, target),
   );
-  // Without a time, compare the histories first, so that a machine with a wrong clock cannot decide.
-  const compareHistories = (a: T, b: T): number =>
-    b.generation - a.generation || comparePositions(b.lastEntry, a.lastEntry) || b.revision - a.revision;
+  // Without a time, go by the revisions, which the schedule never lets fall. A time may come from a wrong clock, and a
+  // rollback lowers the term.
   const closestFirst = early.toSorted(
-    (a, b) => (target.time === "latest" ? compareHistories(a, b) : 0) || b.time - a.time,
+    target.time === "latest" ? compareNewestFirst : (a, b) => b.time - a.time,
   );
   return omitStale(closestFirst, target);
 }
@@ -195,9 +191,22 @@ export function explainShortfall(
   target: RestoreTarget,
   revisions: readonly number[] = [],
 ): string | undefined {
-  const rollback = listed.find(({ clusterId, reach }) => clusterId === backup.clusterId && reach?.rollback);
-  const reasons = [explainLimit(backup, listed, target, revisions), (rollback ?? backup).reach?.rollback];
+  const omitted = listed.find(({ clusterId, reach }) => clusterId === backup.clusterId && reach?.rollback);
+  const rollback = explainAbandoned(backup, listed, target) ?? (omitted ?? backup).reach?.rollback;
+  const reasons = [explainLimit(backup, listed, target, revisions), rollback];
   return reasons.filter((reason) => reason !== undefined).join("; ") || undefined;
+}
+
+/** Says if a later backup shows that the cluster has lost the very state that is restored. It may be in another destination. */
+function explainAbandoned(
+  backup: ListedBackup,
+  listed: readonly ListedBackup[],
+  { time }: RestoreTarget,
+): string | undefined {
+  // A chain that goes on after the wanted time proves that the cluster still had this state then.
+  if (time !== "latest" && backup.reach?.isAtTarget) return undefined;
+  const next = findRollback(backup, getReach(backup), listed);
+  return next && `this state may be ABANDONED: ${explainRollback(getReach(backup), next)}`;
 }
 
 function explainLimit(

@@ -127,7 +127,7 @@ function chooseNewest(options: SourceOptions): SourceChoice {
 
 /**
  * Sorts one cluster's sources, best first. A member's data beats an equally recent backup. Data that was moved aside or
- * belongs to a removed member comes last.
+ * belongs to a removed member comes last. Of the backups, only the one that a restore would choose takes part.
  */
 function rankWithinCluster(
   sources: readonly RecoverySource[],
@@ -137,8 +137,10 @@ function rankWithinCluster(
   // Once the operator has accepted a complete log, a longer one can only add writes that were never acknowledged.
   const isSettled = (source: RecoverySource): boolean =>
     isSameSource(source, accepted) && isComplete(source, sources);
-  return sources
-    .filter(isUsable)
+  const usable = sources.filter(isUsable);
+  const latest = pickBackup(LATEST, usable, machines)?.backup;
+  return usable
+    .filter(({ backup }) => backup === undefined || backup.name === latest?.name)
     .toSorted(
       (a, b) =>
         prefer(isSettled, a, b) ||

@@ -1,9 +1,15 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
 
 import { isMajority } from "#lib/quorum.ts";
-import { getReach } from "../backups/pieces.ts";
+import { getReach, hasLost } from "../backups/pieces.ts";
 import { comparePositions, type LogPosition } from "../lineage.ts";
-import { type DataStatus, isKeepingUp, type ListedBackup, type MachineStatus } from "../machine-status.ts";
+import {
+  type DataStatus,
+  isKeepingUp,
+  isServing,
+  type ListedBackup,
+  type MachineStatus,
+} from "../machine-status.ts";
 import { type AnsweringMachine, listData } from "../machine-survey.ts";
 import { listVoters } from "../members.ts";
 import type { SourceId } from "./recovery-request.ts";
@@ -75,22 +81,42 @@ export function listBackupSources(machines: readonly AnsweringMachine[]): readon
 }
 
 /**
- * Whether the source has every write that its cluster has acknowledged. That is certain if its log is as up to date as
- * those of a majority, which is also the condition for winning an election (Raft paper §5.4.1).
+ * Whether the source has every write that its cluster has acknowledged.
  * @param all The sources of that cluster.
  */
 export function isComplete(source: RecoverySource, all: readonly RecoverySource[]): boolean {
-  const voters = listVoters(source.data?.members);
-  const compared = voters.filter(({ id }) => {
-    const copies = all.filter(({ data }) => data?.memberId === id);
-    return copies.length > 0 && copies.every((copy) => !hasNewerLog(copy, source));
-  });
   // A backup holds only committed entries. So if a backup is ahead of a majority's logs, those disks must have been
   // rolled back.
   const isRolledBack = all.some(
     ({ backup, lastEntry }) => backup !== undefined && lastEntry.index > source.lastEntry.index,
   );
-  return source.lastEntry.index > 0 && !isRolledBack && isMajority(compared.length, voters.length);
+  return !isRolledBack && isElectable(source, all);
+}
+
+/** Whether the log is as up to date as those of a majority, so that it has every committed entry (Raft paper §5.4.1). */
+function isElectable(source: RecoverySource, all: readonly RecoverySource[]): boolean {
+  const voters = listVoters(source.data?.members);
+  const compared = voters.filter(({ id }) => {
+    const copies = all.filter(({ data }) => data?.memberId === id);
+    return copies.length > 0 && copies.every((copy) => !hasNewerLog(copy, source));
+  });
+  return source.lastEntry.index > 0 && isMajority(compared.length, voters.length);
+}
+
+/** Whether the source is a backup with acknowledged writes that the members of its cluster no longer have. */
+export function isAheadOfMembers(source: RecoverySource, sources: readonly RecoverySource[]): boolean {
+  const { backup, clusterId, lastEntry } = source;
+  // A stopped member's log can end with entries that were never committed.
+  if (backup === undefined || backup.isOfStoppedMember) return false;
+  const members = sources.filter((each) => each.clusterId === clusterId && each.data && !isInactive(each));
+  const serving = members.filter(({ machine }) => isServing(machine.member));
+  if (serving.length > 0)
+    return serving.every(({ machine: { time, member } }) =>
+      hasLost(getReach(backup), { time, revision: member?.revision ?? Number.POSITIVE_INFINITY }),
+    );
+  const isBehind = (member: RecoverySource): boolean =>
+    hasNewerLog(source, member) || member.lastEntry.index < lastEntry.index;
+  return members.some((member) => isElectable(member, members) && isBehind(member));
 }
 
 /** Whether the log of `a` is more up to date than the log of `b`. Both must belong to the same cluster. */
