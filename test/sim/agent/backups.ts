@@ -13,6 +13,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { checkBackupFailure, OBSERVE_MS, ScheduleChecker } from "./checkers/backups-are-regular.ts";
 import { checkLag } from "./checkers/chains-continue.ts";
 import { checkChainRemoval, checkChainsExpire, checkRemoval } from "./checkers/retention-is-safe.ts";
+import { checkRevisions } from "./checkers/revisions-have-no-holes.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";
 import type { Host } from "./host.ts";
@@ -101,6 +102,7 @@ export async function keepBackingUp(
       while (host.has("bucketHangs") || host.has("backupIsSlow"));
       const write = (change: () => void): void => host.writeDurably(process, change);
       own.backup = storeBackup(host, write, { cluster, last }, { ...info, time, revision: last.revision });
+      if (process.isAlive) await checkRevisions(world, own.destination, own.backup);
       return own.backup.listed;
     } finally {
       own.isUnderWay = false;

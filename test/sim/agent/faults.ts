@@ -1,5 +1,6 @@
 /** The phase of a run in which faults happen: events at random times, and operators who may be careless. */
 import { EVENTS, type Fault } from "./coverage.ts";
+import { DiskSnapshot } from "./disk-snapshot.ts";
 import type { Data } from "./etcd/cluster.ts";
 import { followAdvice, isTrulyGone } from "./follow-advice.ts";
 import { leaveMembersSick } from "./follow-status.ts";
@@ -18,6 +19,8 @@ interface FaultContext {
   readonly operators: readonly Operator[];
   /** Runs the repair after a while, and at the end of the faults at the latest. */
   readonly later: (repair: () => unknown) => void;
+  /** The time until the faults end. */
+  readonly leftMs: number;
 }
 
 /**
@@ -155,6 +158,13 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   }),
   // Only a replacement or a recovery ends this.
   crashingData: crashMembers((_, __, data) => (data.crashesEtcd = true)),
+  keepsCrashing({ world: { random, time, hosts }, host, some, leftMs }) {
+    for (const each of random.pick([[host], [host], some, hosts])) {
+      each.crashAfterMs = random.pick([6000, 10_000, 20_000]);
+      each.conditions.add("keepsCrashing");
+      time.after(leftMs, () => each.conditions.delete("keepsCrashing"));
+    }
+  },
   versionChanged: crashMembers((host, later) => {
     const { version } = host;
     host.version = host.world.random.pick(["3.4.23", "3.4.23", "3.7.1"]);
@@ -206,6 +216,17 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
     copy.volume = host.volume.copy();
     copy.setData(copy.volume.data);
     later(() => copy.powerOn());
+  },
+  rolledBack({ world, host, leftMs }) {
+    const { random, time } = world;
+    if (host.volume.data === undefined) return;
+    const { cluster } = host.volume.data;
+    const snapshot = new DiskSnapshot(world, cluster);
+    const isAlone = cluster.committed.members.length > 2 && random.chance(200);
+    time.after(random.below(leftMs), () => {
+      if (isAlone) snapshot.rollBackOne(host);
+      else if (snapshot.rollBackAll()) readPlans(world).catch((error: unknown) => world.fail(error));
+    });
   },
   backupDamaged({ host }) {
     const backup = host.backups?.at(-1);
@@ -285,10 +306,11 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
     return Promise.all(leavers.map(({ name }) => new Operator(world, "carol").leave(name, flags)));
   },
   resize: ({ world }) => new Operator(world, "carol").resize(world.random.between(1, 5)),
-  restart({ world, host, some, later }) {
+  restart(context) {
+    const { world, host, some, later } = context;
     const { random, time } = world;
     // A broken setting only takes effect at a member's next start.
-    if (random.chance(200)) causeCondition("crashLoop", true)({ world, host, some, later, operators: [] });
+    if (random.chance(200)) causeCondition("crashLoop", true)(context);
     const force = random.chance(150);
     const isNamed = random.chance(400);
     // Configuration management runs the command on several machines at once.
@@ -345,7 +367,8 @@ export async function injectFaults(world: World, enabled: readonly Fault[], forM
     const some = world.hosts.filter((each) => each === host || random.chance(400));
     world.faults.add(event);
     world.note(`fault: ${event} at ${host.name} (${some.map(({ name }) => name).join()})`);
-    Promise.resolve(ACTIONS[event]({ world, host, some, operators, later })).catch(fail);
+    const leftMs = untilMs - time.now;
+    Promise.resolve(ACTIONS[event]({ world, host, some, operators, later, leftMs })).catch(fail);
   };
   if (time.now === 0 && events.includes("serviceLies"))
     for (const event of ["serviceLies", "spare", "spare"] as const) inject(event);
@@ -397,16 +420,26 @@ async function operate(world: World, operator: Operator, untilMs: number): Promi
   }
 }
 
-function chooseCommand(world: World): Command {
-  const { random, hosts, date } = world;
-  const machines = random.chance(400) ? [random.pick(hosts)] : [];
-  if (world.shouldInject("restore", 300)) {
-    const time = date - random.below(random.pick([5000, 30_000]));
-    const newest = world.clusters.at(-1)?.committed.revision ?? 1;
-    const revision = Math.max(1, newest + 2 - random.below(random.pick([10, 60])));
-    const targets: Command[] = [{ time: "latest" }, { time }, { time: "latest", revision }];
-    return { machines, ...random.pick(targets) };
+/** Reads some plans without accepting them. They show the checkers more moments after a rollback than one restore can. */
+async function readPlans(world: World): Promise<void> {
+  const operator = new Operator(world, "grace");
+  for (let count = 0; count < 6; count++) {
+    await world.time.sleep(world.random.below(15_000));
+    await operator.readPlan(chooseTarget(world));
   }
+}
+
+function chooseTarget({ random, date, clusters }: World): Command {
+  const time = date - random.below(random.pick([5000, 30_000]));
+  const newest = clusters.at(-1)?.committed.revision ?? 1;
+  const revision = Math.max(1, newest + 2 - random.below(random.pick([10, 60])));
+  return random.pick<Command>([{ time: "latest" }, { time }, { time: "latest", revision }]);
+}
+
+function chooseCommand(world: World): Command {
+  const { random, hosts } = world;
+  const machines = random.chance(400) ? [random.pick(hosts)] : [];
+  if (world.shouldInject("restore", 300)) return { machines, ...chooseTarget(world) };
   if (!world.shouldInject("from", 300)) return { machines };
   const { name, volume } = random.pick(hosts);
   return { machines, from: volume.aside.length > 0 ? `${name}/aside-0` : name };

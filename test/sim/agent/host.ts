@@ -20,6 +20,7 @@ import type { World } from "./world.ts";
 /**
  * `unreadable`: the agent cannot ask its member. `expired`: the certificate at the agent's port is rejected.
  * `crashesLater`: the member talks to its peers for some seconds, but applies nothing and then crashes.
+ * `keepsCrashing`: the member crashes whenever it has served for `crashAfterMs`.
  * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
  * `hangs`: it neither sends nor receives, but its ports answer, and it goes on claiming its last role.
  * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing.
@@ -35,6 +36,7 @@ export type Condition =
   | "brokenProgram"
   | "hidesVersion"
   | "crashesLater"
+  | "keepsCrashing"
   | "needsSnapshot"
   | "diskFull"
   | "littleSpace"
@@ -94,6 +96,9 @@ export class Host implements Computer {
       }
     | undefined;
   member: EtcdMember | undefined;
+  crashAfterMs = 20_000;
+  /** The crashes that `keepsCrashing` has caused since the agent was started, or was told to restart. */
+  crashes: readonly { readonly data: Data; readonly atMs: number }[] = [];
   /** The error with which the agent last exited. */
   rejection: ErrorCode | undefined;
   /** The last advice of the agent, in its log or at its exit, until an operator has followed that advice. */
@@ -201,6 +206,7 @@ export class Host implements Computer {
       this.note("the agent ends");
       this.agent = undefined;
       this.member = undefined;
+      this.crashes = [];
       time.after(random.between(500, 5000) + (this.rejection === undefined ? 0 : 5000), () =>
         this.#startAgent(),
       );

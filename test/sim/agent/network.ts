@@ -142,6 +142,7 @@ export class Network {
 
   #restart(api: AgentApi, order: RestartOrder): ReturnType<AgentApi["restart"]> {
     const host = this.#world.hosts.find(({ agent }) => agent?.api === api);
+    if (host !== undefined) host.crashes = [];
     return host === undefined ? api.restart(order) : watchRestart(host, order, api);
   }
 

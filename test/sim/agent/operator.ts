@@ -17,10 +17,12 @@ import type { RestartRequest } from "#agent/rules/restart.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { resizeCluster } from "#cli/commands/resize.ts";
 import { readAllHints, type SurveyAccess, surveyAgents } from "#cli/support/survey-agents.ts";
+import { must } from "#lib/assert.ts";
 import { EnvironmentError, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { watchRequest } from "./checkers/backups-are-regular.ts";
 import { watchDeparture } from "./checkers/departures-are-safe.ts";
 import { parsePrintedRevision } from "./checkers/restores-are-exact.ts";
+import { checkPlannedHistory, type ShownPlan } from "./checkers/rollbacks-are-noticed.ts";
 import type { Cluster } from "./etcd/cluster.ts";
 import { ClusterClient } from "./etcd/cluster-client.ts";
 import type { Host } from "./host.ts";
@@ -81,7 +83,9 @@ export class Operator implements Computer {
     ...request
   }: Command = {}): Promise<CommandResult> {
     const world = this.#world;
+    const startedAt = world.date;
     let output = "";
+    let shown: ShownPlan | undefined;
     const error = await this.#run(`recover ${JSON.stringify(request)}`, async (process) => {
       const agents = this.#openAgents(process, machines);
       const connect: AgentNetwork["connect"] = (address, signal) => {
@@ -93,6 +97,7 @@ export class Operator implements Computer {
               order,
               announcesLoss: output.includes("WILL BE LOST"),
               printedRevision: parsePrintedRevision(output),
+              shown: must(shown, () => "an order comes without a plan"),
               frozen: new Map(),
               excuses: new Map(),
             });
@@ -114,7 +119,11 @@ export class Operator implements Computer {
           attemptId,
           waitMs: 3000,
           confirmGone: (member) => Promise.resolve(confirmGone?.(member) ?? false),
-          confirmPlan: async (plan) => void (await beforeYes?.(plan)),
+          async confirmPlan(plan) {
+            shown = { plan, request, output, startedAt };
+            await checkPlannedHistory(world, shown);
+            await beforeYes?.(plan);
+          },
           onHandover: () => undefined,
         },
         { gone: [], ...request },
@@ -131,6 +140,13 @@ export class Operator implements Computer {
     if (decision !== undefined && decision.type !== "healthy" && decision.type !== "unknown-size")
       world.states.add(`obstacle: ${decision.type === "plan" ? "not declared gone" : decision.type}`);
     return { output, error, decision };
+  }
+
+  /** Runs `quorate recover` or `quorate restore` up to its question, presses Ctrl-C there, and returns the output. */
+  async readPlan(command: Command): Promise<string> {
+    const beforeYes = (): Promise<never> => new Promise(() => this.interrupt());
+    const { output } = await this.recover({ ...command, confirmGone: () => true, beforeYes });
+    return output;
   }
 
   /** `quorate status`. With `machines`, it does not ask the service. */

@@ -12,7 +12,8 @@ import type { ChainId } from "#agent/rules/backups/pieces.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Backup } from "./backups.ts";
-import { checkNextRevision } from "./checkers/restores-are-exact.ts";
+import { checkNextWrite } from "./checkers/restores-are-exact.ts";
+import type { Cluster } from "./etcd/cluster.ts";
 import { type Entry, findEntry } from "./etcd/log.ts";
 import type { Arrival, Chain } from "./record-chain.ts";
 import type { World } from "./world.ts";
@@ -41,6 +42,11 @@ export class PieceFolder {
 
   noteStored(clusterId: string, revision: number): void {
     this.#revisions.set(clusterId, Math.max(this.getStoredRevision(clusterId), revision));
+  }
+
+  /** The stored revisions after this point no longer count, because the cluster will use them for other writes. */
+  noteRollback({ id, committed }: Cluster): void {
+    this.#revisions.set(id, Math.min(this.getStoredRevision(id), committed.revision));
   }
 
   /** Returns the pieces of one backup, in the order in which they were stored. */
@@ -96,7 +102,7 @@ interface FolderAccess {
 export async function applyPieces(
   world: World,
   folder: PieceFolder,
-  { listed, cluster, last }: Backup,
+  { listed, last }: Backup,
   wanted: number,
 ): Promise<Entry> {
   if (wanted <= listed.revision) {
@@ -106,21 +112,18 @@ export async function applyPieces(
       () => `${listed.name} has never had revision ${wanted}`,
     );
   }
-  let { revision, write } = last;
+  let state = last;
   const store = await PieceStore.open(folder.open());
   await store.read(listed, wanted, (piece) => {
     for (const { body } of readRecords(piece)) {
       for (const { kv } of readEvents(body)) {
-        if (kv.modRevision <= revision || kv.modRevision > wanted) continue;
-        checkNextRevision(world, listed, revision, kv.modRevision);
-        revision = kv.modRevision;
-        write = Number(Buffer.from(kv.key).toString());
+        if (kv.modRevision <= state.revision || kv.modRevision > wanted) continue;
+        const write = Number(Buffer.from(kv.key).toString());
+        const next = must(world.writes[write - 1], () => `a piece holds the unknown write ${write}`);
+        checkNextWrite(world, listed, state, next);
+        state = next;
       }
     }
   });
-  const found = findEntry(
-    cluster.committed,
-    (entry) => entry.write === write && entry.previous?.write !== write,
-  );
-  return must(found, () => `a piece holds write ${write}, which ${cluster.id} has never committed`);
+  return state;
 }

@@ -4,6 +4,7 @@
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { RecoveryOrder } from "#agent/rules/recovery/recovery-request.ts";
+import type { ShownPlan } from "./checkers/rollbacks-are-noticed.ts";
 import type { AgentState as Counter } from "./coverage.ts";
 import type { Cluster, Data } from "./etcd/cluster.ts";
 import type { Entry } from "./etcd/log.ts";
@@ -23,6 +24,7 @@ export interface Recovery {
   readonly announcesLoss: boolean;
   /** The revision that this text promises for a backup. */
   readonly printedRevision: number | undefined;
+  readonly shown: ShownPlan;
   /** The disks that have recorded the attempt, with their state before that. */
   readonly frozen: Map<Volume, FrozenDisk>;
   source?: { readonly cluster: Cluster; readonly last: Entry };

@@ -21,6 +21,8 @@ const MILD: readonly Fault[] = [
   "leave",
   "spare",
 ];
+/** The faults that may join a rollback or a series of crashes. They raise the term, and add backups. */
+const PRELUDE: readonly Fault[] = ["memberKilled", "backupNow", "chainKilled", "idle"];
 
 /**
  * Runs the simulation for one seed.
@@ -43,6 +45,8 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
   const enabled = isSickly || isRoutine ? [...(isSickly ? SICKNESS : routine), ...accidents] : drawn;
   if (hasSignatures || (disturbsFounding && random.chance(500))) enabled.push("serviceLies");
   else if (disturbsFounding) enabled.push("privateAddresses");
+  const prelude = disturbsFounding ? undefined : drawPrelude(seed, random);
+  if (prelude !== undefined) enabled.push("restore", "backupNow");
   const { stackTraceLimit } = Error;
   let failure: SimFailure | undefined;
   let restTicks = 0;
@@ -59,6 +63,7 @@ export async function runAgentSeed(seed: number, keptLines = 0): Promise<SimResu
           "cluster-heals",
           "the founding fails without a fault",
         );
+      if (prelude !== undefined) await injectFaults(world, prelude.faults, prelude.forMs);
       await injectFaults(world, enabled, isStormy ? 45_000 : random.pick([10_000, 15_000, 30_000]));
       const sinceMs = time.now;
       await checkHealing(world);
@@ -100,6 +105,16 @@ function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: 
     isStrict: random.chance(500),
     hasSignatures,
   };
+}
+
+/**
+ * A rollback and a series of crashes take longer than most clusters survive the other faults. So some runs begin with them,
+ * and the other faults and the restores follow.
+ */
+function drawPrelude(seed: number, random: Random): { faults: Fault[]; forMs: number } | undefined {
+  const others = PRELUDE.filter(() => random.chance(400));
+  if (seed % 10 === 1) return { faults: ["rolledBack", ...others], forMs: random.pick([20_000, 60_000]) };
+  return seed % 20 === 9 ? { faults: ["keepsCrashing", ...others], forMs: 120_000 } : undefined;
 }
 
 /** Some runs have no fault, and some only one kind, because many faults at once hide each other. */

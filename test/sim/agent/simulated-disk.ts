@@ -15,6 +15,7 @@ import { checkDiscard, checkInstall, checkMoveAside } from "./checkers/data-is-k
 import { findExcuses } from "./checkers/one-cluster-serves.ts";
 import { checkListing, checkRestored } from "./checkers/restores-are-exact.ts";
 import { checkRevision } from "./checkers/revisions-rise.ts";
+import { checkHistory } from "./checkers/rollbacks-are-noticed.ts";
 import { Cluster, createData, type Data } from "./etcd/cluster.ts";
 import type { Host } from "./host.ts";
 import { applyPieces, type PieceFolder } from "./pieces.ts";
@@ -197,8 +198,11 @@ export class SimulatedDisk implements Disk {
     );
     this.#source = { cluster: from.cluster, last: from.last };
     if (cluster.recovery !== undefined) cluster.recovery.source = this.#source;
-    if (cluster.recovery !== undefined && "backup" in from)
+    if (cluster.recovery !== undefined && "backup" in from) {
       checkRestored(world, cluster.recovery, from.backup, from.last);
+      const outcome = checkHistory(world, cluster.recovery.shown, from.cluster, from.last);
+      if (outcome !== undefined) world.reach(outcome);
+    }
     this.#write(
       () =>
         (this.#volume.staged = createData(

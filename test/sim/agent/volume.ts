@@ -9,7 +9,7 @@ export class Volume {
   aside: readonly Data[] = [];
   staged: Data | undefined;
   nonce: string | undefined;
-  readonly memory: ReportMemory = openReportMemory("");
+  memory: ReportMemory = openReportMemory("");
   /** Whether this volume is a copy, or has been copied. */
   hasTwin = false;
 
@@ -18,13 +18,19 @@ export class Volume {
     return this.data === undefined ? this.aside : [this.data, ...this.aside];
   }
 
+  /** Forgets every report but this one. */
+  resetMemory(report: ReportMemory["report"]): void {
+    this.memory = openReportMemory("");
+    void this.memory.keep(report);
+  }
+
   copy(): Volume {
     const copy = new Volume();
     copy.state = this.state;
     copy.data = this.data && { ...this.data, isCopy: true };
     copy.staged = this.staged && { ...this.staged, isCopy: true };
     copy.aside = this.aside;
-    void copy.memory.keep(this.memory.report);
+    copy.resetMemory(this.memory.report);
     copy.hasTwin = true;
     this.hasTwin = true;
     return copy;

@@ -77,7 +77,8 @@ export class World {
   /** The size that the operator wants, and the largest that was ever asked for. */
   size: number;
   sizeMax: number;
-  writes = 0;
+  /** The entry of every write that a leader has appended. The first one has the number 1. */
+  readonly writes: Entry[] = [];
   /** While this is set, no client writes. */
   isIdle = false;
   hasHadWrongClock = false;

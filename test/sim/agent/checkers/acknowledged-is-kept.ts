@@ -4,6 +4,7 @@ import type { Cluster } from "../etcd/cluster.ts";
 import { type Entry, findEntry, hasWrite } from "../etcd/log.ts";
 import { listFrozenDisks, type Recovery } from "../recovery.ts";
 import type { World } from "../world.ts";
+import { findAbandonment } from "./rollbacks-are-noticed.ts";
 
 const NAME = "acknowledged-is-kept";
 
@@ -30,6 +31,8 @@ export function checkSource(world: World, recovery: Recovery): void {
     if (cluster === source.cluster || isOpen) checkPromise(world, recovery, cluster.committed.write);
   }
   if (order.request.from !== undefined || order.request.time !== undefined) return;
+  // A backup from before a rollback can be ahead of every disk. rollbacks-are-noticed.ts demands a warning for that.
+  if (order.source.backup !== undefined && findAbandonment(source.cluster, source.last) !== undefined) return;
   for (const { data } of listFrozenDisks(recovery)) {
     if (data === undefined || data.damage !== undefined || data.cluster.hasRunCopy) continue;
     const { cluster, memberId, last } = data;

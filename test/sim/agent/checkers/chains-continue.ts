@@ -80,12 +80,7 @@ async function checkPlan(world: World): Promise<void> {
   // A member can stay sick after the faults, and its chain is then only replaced a minute later.
   if (world.hosts.some(({ member }) => member?.serves === false)) return;
   const sinceMs = time.now - settings.pieceIntervalMs - DELAY_MS;
-  const operator = new Operator(world, "frank");
-  const { output } = await operator.recover({
-    time: "latest",
-    confirmGone: () => true,
-    beforeYes: () => new Promise(() => operator.interrupt()),
-  });
+  const output = await new Operator(world, "frank").readPlan({ time: "latest" });
   const revision = parsePrintedRevision(output);
   if (revision === undefined) return;
   world.states.add("plan reaches the present");

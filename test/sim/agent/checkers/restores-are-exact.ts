@@ -1,6 +1,7 @@
 /**
  * A restore or a recovery from a backup yields exactly the revision that its plan has printed. It includes no write after
- * its target, and every earlier write that an intact chain holds.
+ * its target, and every earlier write that an intact chain holds. Its writes are a state that the cluster really had, and
+ * never a splice of two histories.
  */
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import { getReach } from "#agent/rules/backups/pieces.ts";
@@ -19,9 +20,18 @@ export function parsePrintedRevision(output: string): number | undefined {
   return revision === undefined ? undefined : Number(revision);
 }
 
-/** Called for each revision that is applied to a backup. */
-export function checkNextRevision(world: World, { name }: ListedBackup, current: number, next: number): void {
-  world.check(next === current + 1, "restore-has-no-gap", `${name} gets revision ${next} after ${current}`);
+/** Called for each write that is applied to a backup. @param state The backup's state before that. */
+export function checkNextWrite(world: World, { name }: ListedBackup, state: Entry, next: Entry): void {
+  world.check(
+    next.revision === state.revision + 1,
+    "restore-has-no-gap",
+    `${name} gets revision ${next.revision} after ${state.revision}`,
+  );
+  world.check(
+    next.previous?.write === state.write,
+    "restore-is-one-history",
+    `${name} gets write ${next.write} after ${state.write}, but in the cluster it followed ${next.previous?.write}`,
+  );
 }
 
 /** Called when a cluster is built from a backup. @param last The backup's state after its pieces. */
@@ -76,6 +86,8 @@ export function checkListing(
   if (target.time !== "latest" && world.hasHadWrongClock) return;
   // Two chains can disagree about a time, and the lower revision then wins, unless its watch was held up for longer.
   const certain = target.time === "latest" ? target : { time: target.time - DELAY_NOTICE_MS };
+  // An abandoned history may get further than the right one, so rollbacks-are-noticed.ts judges the choice.
+  if (world.clusters.some(({ id, abandonedAt }) => id === best.clusterId && abandonedAt.size > 0)) return;
   for (const other of listed) {
     const isLate = other.revision > (target.revision ?? Infinity) || other.time > toLimit(certain);
     if (other.clusterId !== best.clusterId || isLate) continue;

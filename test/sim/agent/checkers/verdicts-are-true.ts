@@ -1,4 +1,7 @@
-/** `quorate status` calls no member or cluster healthy that does not serve, and no cluster down that does. */
+/**
+ * `quorate status` calls no member or cluster healthy that does not serve, and no cluster down that does. Nor is a cluster
+ * healthy while one of its members keeps crashing.
+ */
 import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import type { Host } from "../host.ts";
@@ -9,6 +12,8 @@ const CHECK_EVERY_MS = 8000;
 const SAMPLE_EVERY_MS = 250;
 /** An agent's knowledge of its member may be this old. */
 const UNNOTICED_MS = 2000;
+/** A member keeps crashing after this many crashes within this time. */
+const CRASHES = { min: 3, withinMs: 590_000 };
 
 /** Runs the command again and again, for as long as the world runs. */
 export function keepCheckingVerdicts(world: World, operator = new Operator(world, "erin")): void {
@@ -57,6 +62,15 @@ export async function checkVerdict(
     );
     check(voters.length > 0 && isWell, "the cluster is healthy");
   }
+  for (const host of world.hosts.filter((each) => keepsCrashing(each, sinceMs))) {
+    const row = rows.find(({ address }) => address === host.agentAddress);
+    if (row?.health !== "healthy") continue;
+    const isNamed = verdict.findings.some(
+      ({ code, machines: names }) => code === "member_crashing" && names.includes(row.name),
+    );
+    check(isNamed && state !== "healthy", `nothing is wrong with ${host.name}, which keeps crashing`);
+    world.reach("status names a crashing member");
+  }
   // The command cannot see behind a firewall, nor find a machine whose address nobody has told it.
   const isListed = ({ id, host }: EtcdMember): boolean =>
     rows.some(({ memberId, address }) => memberId === id && address === host.agentAddress);
@@ -68,4 +82,12 @@ export async function checkVerdict(
     );
   world.states.add(`status: ${state}`);
   return verdict;
+}
+
+/** Whether the machine's present member had already crashed several times by then. */
+function keepsCrashing({ world, volume, crashes }: Host, byMs: number): boolean {
+  const recent = crashes.filter(
+    ({ data, atMs }) => data === volume.data && atMs < byMs && world.time.now - atMs < CRASHES.withinMs,
+  );
+  return recent.length >= CRASHES.min;
 }

@@ -15,6 +15,8 @@ export class Cluster {
   committed: Entry;
   /** When each revision was committed. */
   readonly committedAtMs = new Map<number, number>();
+  /** The time of day at which a rollback of all disks has undone an acknowledged write, by the write's number. */
+  readonly abandonedAt = new Map<number, number>();
   /** Rises with each change of a user or a role. */
   authRevision = 1;
   /** Undefined for a cluster that the token's founders have started. */

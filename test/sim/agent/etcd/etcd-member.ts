@@ -55,6 +55,8 @@ export class EtcdMember implements MemberProcess {
   readonly #roundTrips: Record<string, number> = {};
   #snapshotBytes = 0;
   #contactAtMs = 0;
+  /** Since when it has served without a break, and its agent could see that. */
+  #servingSinceMs: number | undefined;
 
   constructor(host: Host, agent: Process, data: Data, version: string) {
     const { promise, resolve } = Promise.withResolvers<MemberExit>();
@@ -176,6 +178,7 @@ export class EtcdMember implements MemberProcess {
     const { time, random } = host.world;
     if (!this.takesPart) return;
     if (data.applied.removedIds.includes(this.id)) return this.exit(0);
+    if (this.#isDueToCrash()) return this.#crash();
     if (random.chance(500)) data.flushed = data.applied;
     if (time.now - this.#contactAtMs > ELECTION_TIMEOUT_MS) this.leader = undefined;
     if (this.leader === undefined && random.chance(600)) this.campaign();
@@ -186,15 +189,31 @@ export class EtcdMember implements MemberProcess {
     this.#replicate();
   }
 
+  #isDueToCrash(): boolean {
+    const { host } = this;
+    const { now } = host.world.time;
+    if (!this.serves || host.has("unreadable")) this.#servingSinceMs = undefined;
+    else this.#servingSinceMs ??= now;
+    return host.has("keepsCrashing") && now - (this.#servingSinceMs ?? now) >= host.crashAfterMs;
+  }
+
+  #crash(): void {
+    const { host, data } = this;
+    const { time, random } = host.world;
+    host.crashes = [...host.crashes, { data, atMs: time.now }];
+    this.exit(random.pick([2, 137]));
+  }
+
   #write(): void {
     const { cluster, last } = this.data;
     const { world } = this.host;
     this.#append({
-      write: ++world.writes,
+      write: world.writes.length + 1,
       revision: last.revision + 1,
       writtenAtMs: world.time.now,
       writtenBytes: last.writtenBytes + WRITE_BYTES + cluster.burstBytes,
     });
+    world.writes.push(this.data.last);
     cluster.burstBytes = 0;
   }
 
