@@ -9,11 +9,12 @@ import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { Backup } from "../backups.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
-import { hasWrite } from "../etcd/log.ts";
+import { findEntry, hasWrite } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { Piece } from "../pieces.ts";
 import type { Chain } from "../record-chain.ts";
 import type { World } from "../world.ts";
+import { findAbandonment } from "./rollbacks-are-noticed.ts";
 
 export const OBSERVE_MS = 1000;
 /** A destination is without a chain for at least this long before the first repair. */
@@ -155,10 +156,12 @@ export function checkBackupFailure({ world, name }: Host, { getFault }: AgentCon
  * prints.
  */
 export function watchRequest(world: World): (backup: ListedBackup) => void {
-  const acknowledged = new Map(world.clusters.map(({ id, committed }) => [id, committed.write]));
+  const acknowledged = world.clusters.map((cluster) => ({ cluster, before: cluster.committed }));
   return ({ name, clusterId }) => {
     const last = world.storedBackups.get(name);
-    const write = acknowledged.get(clusterId);
+    const known = acknowledged.find(({ cluster }) => cluster.id === clusterId);
+    // A rollback during the command takes writes from the cluster itself, so no backup can have those.
+    const write = known && findEntry(known.before, (entry) => !findAbandonment(known.cluster, entry))?.write;
     world.check(
       last !== undefined && (write === undefined || hasWrite(last, write)),
       "requested-is-complete",
