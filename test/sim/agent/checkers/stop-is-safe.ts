@@ -11,6 +11,7 @@ import type { Host } from "../host.ts";
 import type { World } from "../world.ts";
 
 const CHECK_EVERY_MS = 1700;
+const SAMPLE_EVERY_MS = 250;
 /** A member notices the loss of its leader only after an election timeout and a tick. */
 const UNNOTICED_MS = 2000;
 
@@ -24,17 +25,24 @@ export function keepCheckingSafeToStop(world: World, turn = 0): void {
 
 /**
  * Asks a machine whether a stop is safe, and checks its response. The machine cannot know of a fault that happens after
- * the request, so a member counts as running if it ran at the time of the request or of the response.
+ * the request, so a member counts as running if it ran at any time between the request and the response.
  */
 export async function checkSafeToStop(host: Host): Promise<Readiness | undefined> {
   const { world, agent } = host;
   const requestedAtMs = world.time.now;
   const committed = new Map(world.clusters.map((cluster) => [cluster, cluster.committed]));
-  const running = listRunning(world);
+  const running: EtcdMember[] = [];
+  let cancel = (): unknown => undefined;
+  const sample = (): void => {
+    running.push(...listRunning(world));
+    if (agent?.process.isAlive) cancel = world.time.after(SAMPLE_EVERY_MS, sample);
+  };
+  sample();
   const verdict = await agent?.api.checkStop().catch((error: unknown) => {
     if (!isExpectedError(error)) throw error;
     return undefined;
   });
+  cancel();
   if (!verdict?.isReady) return verdict;
   world.reach("safe to stop");
   running.push(...listRunning(world));
