@@ -81,18 +81,21 @@ export function followChain<Piece extends ListedPiece>(
 /** Allows for the rounding of a backup's time, and for the usual difference between two machines' clocks. */
 const ORDER_MARGIN_MS = 2000;
 
-/** Whether a cluster that was seen in the state `next` had lost the state `end`, as it does if its disks are rolled back. */
-export function hasLost(end: HistoryPoint, next: Pick<HistoryPoint, "time" | "revision">): boolean {
-  return next.time > end.time + ORDER_MARGIN_MS && next.revision < end.revision;
+/** Whether this time is certainly after the state `end`. */
+export function isLater(time: number, end: HistoryPoint): boolean {
+  return time > end.time + ORDER_MARGIN_MS;
 }
 
-/** Returns the first backup that shows that the cluster has lost the state `end`. */
+/**
+ * Returns the first backup that shows that the cluster has lost the state `end`, as it does if its disks are rolled back.
+ * Such a backup is later, and yet has a lower revision.
+ */
 export function findRollback<
   Backup extends ChainId & HistoryPoint & { readonly isOfStoppedMember?: boolean | undefined },
 >(owner: ChainId, end: HistoryPoint, listed: readonly Backup[]): Backup | undefined {
   return listed
     .filter(({ clusterId, isOfStoppedMember }) => clusterId === owner.clusterId && !isOfStoppedMember)
-    .filter((backup) => hasLost(end, backup))
+    .filter(({ time, revision }) => isLater(time, end) && revision < end.revision)
     .toSorted((a, b) => a.time - b.time)[0];
 }
 

@@ -1,7 +1,7 @@
 /** The data from which a new cluster could start, and how two such sources of one cluster compare. Pure. */
 
 import { isMajority } from "#lib/quorum.ts";
-import { getReach, hasLost } from "../backups/pieces.ts";
+import { getReach, isLater } from "../backups/pieces.ts";
 import { comparePositions, type LogPosition } from "../lineage.ts";
 import {
   type DataStatus,
@@ -108,12 +108,13 @@ export function isAheadOfMembers(source: RecoverySource, sources: readonly Recov
   const { backup, clusterId, lastEntry } = source;
   // A stopped member's log can end with entries that were never committed.
   if (backup === undefined || backup.isOfStoppedMember) return false;
-  const members = sources.filter((each) => each.clusterId === clusterId && each.data && !isInactive(each));
-  const serving = members.filter(({ machine }) => isServing(machine.member));
+  // A machine that has answered before the backup's last write may have received that write since.
+  const members = sources
+    .filter((each) => each.clusterId === clusterId && each.data !== undefined && !isInactive(each))
+    .filter(({ machine }) => isLater(machine.time, getReach(backup)));
+  const serving = members.map(({ machine }) => machine.member).filter(isServing);
   if (serving.length > 0)
-    return serving.every(({ machine: { time, member } }) =>
-      hasLost(getReach(backup), { time, revision: member?.revision ?? Number.POSITIVE_INFINITY }),
-    );
+    return serving.every((member) => member?.revision !== undefined && member.revision < source.revision);
   const isBehind = (member: RecoverySource): boolean =>
     hasNewerLog(source, member) || member.lastEntry.index < lastEntry.index;
   return members.some((member) => isElectable(member, members) && isBehind(member));

@@ -54,7 +54,8 @@ export function checkHistory(
   const { request, output, startedAt } = shown;
   const { time } = request;
   if (cluster.abandonedAt.size === 0) {
-    const hasReason = world.hasHadWrongClock || cluster.hasRunCopy;
+    // An old copy of a disk looks like a disk that was put back, even if it has never been started.
+    const hasReason = world.hasHadWrongClock || world.faults.counts.copied > 0 || cluster.hasRunCopy;
     world.check(hasReason || !output.includes("rolled back"), NAME, "a plan warns of a rollback without one");
     return undefined;
   }
