@@ -4,8 +4,7 @@
  */
 import type { Readiness } from "#agent/rules/health/readiness.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import type { Cluster } from "../etcd/cluster.ts";
-import type { EtcdMember } from "../etcd/etcd-member.ts";
+import type { Cluster, Data } from "../etcd/cluster.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { World } from "../world.ts";
@@ -31,7 +30,7 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
   const { world, agent } = host;
   const requestedAtMs = world.time.now;
   const committed = new Map(world.clusters.map((cluster) => [cluster, cluster.committed]));
-  const running: EtcdMember[] = [];
+  const running: RunningMember[] = [];
   let cancel = (): unknown => undefined;
   const sample = (): void => {
     running.push(...listRunning(world));
@@ -53,7 +52,8 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
       ({ id }) =>
         (cluster.heardAtMs.get(id) ?? 0) >= requestedAtMs - UNNOTICED_MS &&
         running.some(
-          (each) => each.id === id && each.data.cluster === cluster && each.data.last.index >= index,
+          ({ data, seenIndex }) =>
+            data.memberId === id && data.cluster === cluster && Math.max(seenIndex, data.last.index) >= index,
         ),
     );
     return healthy.length - 1 > voters.length / 2;
@@ -66,8 +66,16 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
   return verdict;
 }
 
-function listRunning({ hosts }: World): EtcdMember[] {
+interface RunningMember {
+  readonly data: Data;
+  /** The end of its log while it ran. A rollback can shorten the log afterwards. */
+  readonly seenIndex: number;
+}
+
+function listRunning({ hosts }: World): RunningMember[] {
   return hosts.flatMap(({ member, agent }) =>
-    member?.takesPart && !agent?.stop.signal.aborted ? member : [],
+    member?.takesPart && !agent?.stop.signal.aborted
+      ? { data: member.data, seenIndex: member.data.last.index }
+      : [],
   );
 }
