@@ -13,7 +13,7 @@ const CEILINGS: Readonly<Record<Excuse, number>> = {
   "excused loss: copied disk": 4, // 0.5
   "excused revision: generation unknown": 11, // 4.5
   "excused restore: writes under way": 9, // 3.5
-  "excused restore: rollback unknown": 14, // 7.5
+  "excused restore: rollback unknown": 14, // 6
   "excused return: departure unknown": 4, // 0.5
   "excused promotion: swapped address": 2, // 0
   "excused version: just replaced": 2, // 0
