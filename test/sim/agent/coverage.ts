@@ -171,7 +171,7 @@ export const AGENT_STATES = [
   "revision found in pieces",
   "revision found by rewinding",
   "restored the history after a rollback",
-  "restored an abandoned history with a warning",
+  "plan warns of an abandoned history",
   "recovered from data moved aside",
   "recovered writes beyond the database",
   "recovered again",

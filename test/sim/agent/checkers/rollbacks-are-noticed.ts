@@ -62,7 +62,10 @@ export function checkHistory(
   const abandonedAt = findAbandonment(cluster, last);
   if (abandonedAt === undefined) return "restored the history after a rollback";
   if (abandonedAt >= Math.min(startedAt, typeof time === "number" ? time : Infinity)) return undefined;
-  if (/Warning: .*ABANDONED/.test(output)) return "restored an abandoned history with a warning";
+  if (/Warning: .*ABANDONED/.test(output)) {
+    world.reach("plan warns of an abandoned history");
+    return undefined;
+  }
   const isKnown = hasLaterBackup(shown, last, abandonedAt) || hasMembersBehind(shown.plan, cluster, last);
   world.check(
     !isKnown || world.hasHadWrongClock,
