@@ -26,12 +26,14 @@ import {
   type RecoveryRequest,
   type RestoreTarget,
 } from "../rules/recovery/recovery-request.ts";
-import type { RecoverySource } from "../rules/recovery/recovery-source.ts";
+import { isAheadOfMembers, type RecoverySource } from "../rules/recovery/recovery-source.ts";
 
 const MAY_LACK_WRITES =
   "An earlier restore took this backup from one member's disk, so it also lacks any write that this member had missed.";
 const USERS_GO_BACK =
   "Users and roles go back to the full backup. If you enabled users after it, EVERY CLIENT GETS FULL ACCESS until you enable them again.";
+const ROLLED_BACK =
+  "The members lack writes that this backup has, so their disks were probably rolled back. The plan brings back those ABANDONED writes, in place of those that were made since the rollback.";
 
 const STOP_LOCK_HOLDERS =
   "LOCKS AND LEADERSHIPS RETURN TO THEIR FORMER HOLDERS, so first stop the applications that rely on them, such as Patroni.";
@@ -202,9 +204,15 @@ export function listBackupWarnings(
     ...(machine.backups?.problem === undefined ? [] : [`${machine.name} ${machine.backups.problem}.`]),
     ...warnOfDamage(machine),
   ]);
-  return chosen === undefined
-    ? warnings
-    : [...warnings, ...warnOfShortfall(chosen, sources, machines, target)];
+  if (chosen === undefined) return warnings;
+  const isRolledBack = sources.some(
+    (source) => source.backup === chosen && isAheadOfMembers(source, sources),
+  );
+  return [
+    ...warnings,
+    ...warnOfShortfall(chosen, sources, machines, target),
+    ...(isRolledBack ? [ROLLED_BACK] : []),
+  ];
 }
 
 function warnOfDamage({ name, backups }: AnsweringMachine): readonly string[] {

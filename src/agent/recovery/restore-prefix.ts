@@ -20,7 +20,7 @@ import {
 import { type ClusterStatus, toClusterStatus } from "../rules/health/cluster-status.ts";
 import { checkRoomForKeys, choosePrefixSource, type PrefixSource } from "../rules/recovery/plan-prefix.ts";
 import { type BackupOrigin, formatTarget, type RestoreTarget } from "../rules/recovery/recovery-request.ts";
-import { listBackupSources } from "../rules/recovery/recovery-source.ts";
+import { listBackupSources, listDataSources } from "../rules/recovery/recovery-source.ts";
 import { formatKeys, joinNames, LATEST_HAS_MISTAKES, listBackupWarnings } from "./format-plan.ts";
 import type { RecoveryIo } from "./recover-cluster.ts";
 
@@ -60,12 +60,8 @@ export async function restorePrefix(io: PrefixIo, request: PrefixRequest): Promi
   try {
     source = choosePrefixSource(view, target, report?.clusterId);
   } finally {
-    const warnings = listBackupWarnings(
-      source?.backup,
-      listBackupSources(view.machines),
-      view.machines,
-      request,
-    );
+    const sources = [...listDataSources(view.machines), ...listBackupSources(view.machines)];
+    const warnings = listBackupWarnings(source?.backup, sources, view.machines, target);
     for (const warning of warnings) io.print(`Warning: ${warning}`);
   }
   const { address } = source.machine;

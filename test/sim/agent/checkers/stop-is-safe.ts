@@ -4,13 +4,13 @@
  */
 import type { Readiness } from "#agent/rules/health/readiness.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import type { Cluster } from "../etcd/cluster.ts";
-import type { EtcdMember } from "../etcd/etcd-member.ts";
+import type { Cluster, Data } from "../etcd/cluster.ts";
 import { type Entry, listVoters } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { World } from "../world.ts";
 
 const CHECK_EVERY_MS = 1700;
+const SAMPLE_EVERY_MS = 250;
 /** A member notices the loss of its leader only after an election timeout and a tick. */
 const UNNOTICED_MS = 2000;
 
@@ -24,17 +24,24 @@ export function keepCheckingSafeToStop(world: World, turn = 0): void {
 
 /**
  * Asks a machine whether a stop is safe, and checks its response. The machine cannot know of a fault that happens after
- * the request, so a member counts as running if it ran at the time of the request or of the response.
+ * the request, so a member counts as running if it ran at any time between the request and the response.
  */
 export async function checkSafeToStop(host: Host): Promise<Readiness | undefined> {
   const { world, agent } = host;
   const requestedAtMs = world.time.now;
   const committed = new Map(world.clusters.map((cluster) => [cluster, cluster.committed]));
-  const running = listRunning(world);
+  const running: RunningMember[] = [];
+  let cancel = (): unknown => undefined;
+  const sample = (): void => {
+    running.push(...listRunning(world));
+    if (agent?.process.isAlive) cancel = world.time.after(SAMPLE_EVERY_MS, sample);
+  };
+  sample();
   const verdict = await agent?.api.checkStop().catch((error: unknown) => {
     if (!isExpectedError(error)) throw error;
     return undefined;
   });
+  cancel();
   if (!verdict?.isReady) return verdict;
   world.reach("safe to stop");
   running.push(...listRunning(world));
@@ -45,7 +52,8 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
       ({ id }) =>
         (cluster.heardAtMs.get(id) ?? 0) >= requestedAtMs - UNNOTICED_MS &&
         running.some(
-          (each) => each.id === id && each.data.cluster === cluster && each.data.last.index >= index,
+          ({ data, seenIndex }) =>
+            data.memberId === id && data.cluster === cluster && Math.max(seenIndex, data.last.index) >= index,
         ),
     );
     return healthy.length - 1 > voters.length / 2;
@@ -58,8 +66,16 @@ export async function checkSafeToStop(host: Host): Promise<Readiness | undefined
   return verdict;
 }
 
-function listRunning({ hosts }: World): EtcdMember[] {
+interface RunningMember {
+  readonly data: Data;
+  /** The end of its log while it ran. A rollback can shorten the log afterwards. */
+  readonly seenIndex: number;
+}
+
+function listRunning({ hosts }: World): RunningMember[] {
   return hosts.flatMap(({ member, agent }) =>
-    member?.takesPart && !agent?.stop.signal.aborted ? member : [],
+    member?.takesPart && !agent?.stop.signal.aborted
+      ? { data: member.data, seenIndex: member.data.last.index }
+      : [],
   );
 }

@@ -211,6 +211,13 @@ test("the plan warns of the latest state, and says if the keys come from another
   );
 });
 
+test("the plan warns if the members are behind the backup, as they are after a rollback", async () => {
+  await put({ "/a": "1" });
+  const { run, status } = await backUp();
+  status.revision = 1;
+  expect(await run("/")).toContain("ABANDONED");
+});
+
 test("a transaction whose response is lost is repeated, and its keys count as restored", async () => {
   await put({ "/a": "1", "/b": "2" });
   const { run } = await backUp();
