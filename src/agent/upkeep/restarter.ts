@@ -6,7 +6,7 @@ import type { LocalMachine } from "../local-machine.ts";
 import type { MemberProcess, OpenCluster } from "../machine.ts";
 import type { RestartOrder, RestartResult } from "../rules/agent-api.ts";
 import { checkUpgrade } from "../rules/etcd-releases.ts";
-import { type MachineStatus, toMemberEvidence } from "../rules/machine-status.ts";
+import { isLearnerMachine, type MachineStatus, toMemberEvidence } from "../rules/machine-status.ts";
 import { listMemberPeerUrls } from "../rules/members.ts";
 import { checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
@@ -94,8 +94,8 @@ export class Restarter {
    * @throws RefusedError incompatible, EnvironmentError
    */
   async #prepare(cluster: OpenCluster, own: MachineStatus, force: boolean): Promise<JoinLock | undefined> {
-    // No member change relies on a member that does not serve.
-    if (!toMemberEvidence(own).serves) return undefined;
+    // No member change relies on a voter that does not serve. A learner, however, may be promoted at any moment.
+    if (!toMemberEvidence(own).serves && !isLearnerMachine(own)) return undefined;
     try {
       const { versions, alarm } = await cluster.survey();
       const installed = await this.#local.machine.member.readVersion(this.#signal);

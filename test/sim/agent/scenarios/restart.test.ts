@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import { must } from "#lib/assert.ts";
 import type { Host } from "#test/sim/agent/host.ts";
 import { Operator } from "#test/sim/agent/operator.ts";
+import { Process } from "#test/sim/agent/process.ts";
 import { scenario } from "#test/sim/agent/script.ts";
 import type { World } from "#test/sim/agent/world.ts";
 
@@ -232,4 +234,19 @@ test(
     },
     { replaceAfterMs: 120_000 },
   ),
+);
+
+test(
+  "a learner does not restart while another machine holds the lock, because that machine may be promoting it",
+  scenario(async ({ world, m1, m3, lose, wait }, cluster) => {
+    await lose(m3);
+    const host = world.addHost().powerOn();
+    while (host.member === undefined) await wait(0.01);
+    cluster.lock = { holder: new Process(world, m1) };
+    await wait(3);
+    const { api } = must(host.agent, () => "the learner has no agent");
+    const { run } = await api.status();
+    expect((await api.restart({ run, force: false })).waitingFor).toMatch(/changing the members/);
+    cluster.lock = undefined;
+  }),
 );
