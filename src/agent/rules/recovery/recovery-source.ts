@@ -113,8 +113,9 @@ export function isAheadOfMembers(source: RecoverySource, sources: readonly Recov
     .filter((each) => each.clusterId === clusterId && each.data !== undefined && !isInactive(each))
     .filter(({ machine }) => isLater(machine.time, getReach(backup)));
   const serving = members.map(({ machine }) => machine.member).filter(isServing);
-  if (serving.length > 0)
-    return serving.every((member) => member?.revision !== undefined && member.revision < source.revision);
+  const revisions = serving.map((member) => member?.revision ?? Number.POSITIVE_INFINITY);
+  if (revisions.length > 0 && Math.max(...revisions) < source.revision) return true;
+  // A member that has only just begun to serve may have new writes, while the others' logs still show the rollback.
   const isBehind = (member: RecoverySource): boolean =>
     hasNewerLog(source, member) || member.lastEntry.index < lastEntry.index;
   return members.some((member) => isElectable(member, members) && isBehind(member));

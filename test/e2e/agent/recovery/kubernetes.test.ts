@@ -33,9 +33,11 @@ test("kube-apiserver and its controllers keep working with an application's cert
       `there are ${count} pods`,
       async () => {
         const { items } = JSON.parse(await kubectl("get", "--raw", "/api/v1/pods?resourceVersion=0")) as {
-          items: unknown[];
+          items: { metadata: { deletionTimestamp?: string } }[];
         };
-        return items.length === count || undefined;
+        // If a request fails in the middle of a deletion, the pod stays marked, because no collector of pods runs here.
+        const live = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
+        return live.length === count || undefined;
       },
       SLOW_POLL_MS,
     );

@@ -100,7 +100,9 @@ function hasMembersBehind({ source, sources }: FullPlan, cluster: Cluster, last:
   );
   const serving = members.filter(({ machine }) => isServing(machine.member));
   if (source.backup?.isOfStoppedMember) return false;
-  if (serving.length > 0) return serving.every(({ revision }) => revision < last.revision);
+  // If a member has begun to serve during its inspection, the revision of its files is already out of date.
+  if (serving.length > 0 && serving.every(({ machine }) => (machine.member?.revision ?? 0) < last.revision))
+    return true;
   const isComplete = listVoters(cluster.committed).every(({ id }) =>
     members.some(({ data }) => data?.memberId === id),
   );

@@ -244,3 +244,13 @@ describe("a plan with pieces", () => {
     expect(warn(machines, {}, { time: "latest", revision: 150, size: 1 })).toEqual([]);
   });
 });
+
+it("a plan warns of a rollback that most logs show, even if one member already serves with new writes", () => {
+  const member = { role: "follower", revision: 120 } as const;
+  const machines = [
+    makeSurvivor(1, {}, listBackups(makeBackup(120))),
+    makeSurvivor(2),
+    makeSurvivor(3, {}, { member }),
+  ];
+  expect(warn(machines, {}, { time: "latest" })).toContainEqual(expect.stringContaining("ABANDONED"));
+});
