@@ -99,7 +99,7 @@ export const CLI_COMMANDS: CommandLoaders = {
   },
   restore: {
     group: "Use and repair a cluster",
-    summary: "take a cluster back to an earlier moment",
+    summary: "bring keys back, or take a cluster back to an earlier moment",
     load: async () => (await import("./commands/restore.ts")).restore,
   },
   token: {

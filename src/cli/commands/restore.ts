@@ -11,7 +11,7 @@ import { resolveJoinUrl } from "../support/open-signed-token.ts";
 import { parseTarget, REVISION_FLAG } from "../support/restore-target-flags.ts";
 import { RECOVERY_FLAGS, runPrefixRestore, runRecovery } from "../support/run-recovery.ts";
 
-const HELP = `quorate restore: bring keys back, or take a whole cluster back to an earlier moment
+const HELP = `quorate restore: bring keys back, or take a cluster back to an earlier moment
 
 Usage: quorate restore --prefix PREFIX --time TIME [--overwrite] [--yes] [FLAGS]
        quorate restore --time TIME|latest [--yes] [FLAGS]
