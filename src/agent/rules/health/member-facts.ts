@@ -75,9 +75,12 @@ function toMemberFacts(member: ReportedMember, view: ClusterStatus): MemberFacts
       cause,
     };
   }
-  // A copy of the member's disk must not hide the member that serves.
+  // A copy of the member's disk must not hide the member that serves, or one that may serve although it cannot be asked.
   const holders = view.machines.filter((each) => findMembership(each, view) === member);
-  const machine = holders.find((each) => isServing(each.member)) ?? holders[0];
+  const machine =
+    holders.find((each) => isServing(each.member)) ??
+    holders.find((each) => each.member?.role === "unknown") ??
+    holders[0];
   if (machine !== undefined) return { ...listed, ...describeAnswer(machine, member, view) };
   const cause = {
     code: "data_missing",

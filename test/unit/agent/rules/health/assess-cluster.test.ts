@@ -326,6 +326,8 @@ describe("the status of a cluster without a leader", () => {
     const members = [listMember(1)];
     const copy = answer(1, { name: "a-copy", instance: "copy", member: { role: "starting" } }, { members });
     expect(evaluate([copy, answer(1, {}, { members })]).state).not.toBe("down");
+    const unreadable = answer(1, { member: { role: "unknown" } }, { members });
+    expect(evaluate([copy, unreadable]).state).not.toBe("down");
   });
 
   it("does not count on a learner to bring together voters at new addresses", () => {
