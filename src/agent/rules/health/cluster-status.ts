@@ -85,6 +85,8 @@ function compareKnowledge(a: MachineStatus, b: MachineStatus): number {
     compare(({ member }) => member?.role === "leader") ||
     compare(({ data }) => data?.state === "intact") ||
     compare(({ data }) => data?.generation ?? 0) ||
+    // A member that cannot be asked may be serving, and its list is then the current one.
+    compare(({ member }) => member?.role === "unknown" && member.cluster !== undefined) ||
     compare(({ member }) => member?.appliedIndex ?? 0)
   );
 }

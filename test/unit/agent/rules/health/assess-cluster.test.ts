@@ -330,6 +330,14 @@ describe("the status of a cluster without a leader", () => {
     expect(evaluate([copy, unreadable]).state).not.toBe("down");
   });
 
+  it("prefers the list of a member that cannot be asked to an older one on a stopped member's disk", () => {
+    const cluster = { clusterId: "c1", members: [listMember(3)] };
+    const unreadable = answer(3, { member: { role: "unknown", cluster } }, cluster);
+    const verdict = evaluate([answer(1, WAITING), answer(2, WAITING), unreadable]);
+    expect(verdict.state).toBe("degraded");
+    expect(readFirst(verdict)).toMatch(/^quorum_unknown/);
+  });
+
   it("does not count on a learner to bring together voters at new addresses", () => {
     const members = MEMBERS.with(2, listMember(3, { isLearner: true }));
     const moved = [1, 2].map((n) =>
