@@ -60,7 +60,9 @@ export function findChainProblem(world: World, hosts = world.hosts): string | un
     if (hasRival && !backups.some((each) => each.cluster === cluster)) continue;
     const [chain, ...others] = world.listChains(backups, cluster);
     if (chain === undefined) return `the destination of ${name} has no chain`;
-    if (others.length > 0) return `the destination of ${name} has ${others.length + 1} chains`;
+    // An agent does not look for a running copy of its own member, so each copy may keep a chain. That only costs space.
+    if (others.some((other) => other.member === chain.member || other.member.id !== chain.member.id))
+      return `the destination of ${name} has ${others.length + 1} chains`;
     const { backup, authRevisions } = chain.upload;
     if (backup === undefined || !backups.includes(backup)) return `the chain of ${name} has no backup`;
     if (authRevisions.saved !== cluster.authRevision) return `the backup of ${name} has old users`;
