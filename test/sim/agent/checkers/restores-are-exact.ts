@@ -91,6 +91,8 @@ export function checkListing(
   for (const other of listed) {
     const isLate = other.revision > (target.revision ?? Infinity) || other.time > toLimit(certain);
     if (other.clusterId !== best.clusterId || isLate) continue;
+    // A backup from a clock that is ahead looks like one after a rollback. The plan then names both possible causes.
+    if (world.hasHadWrongClock && other.reach?.rollback !== undefined) continue;
     const further = findLastRevision(folder, other, certain);
     world.check(
       further <= revision,
