@@ -33,9 +33,9 @@ export async function checkVerdict(
   let hadFirewall = false;
   let cancel = (): unknown => undefined;
   const sample = (): void => {
-    // `serves` stays true for an election timeout, but a member whose leader has gone cannot answer a read.
+    // `serves` stays true for an election timeout, but a read needs a leader that reaches a majority right now.
     samples.push(
-      world.hosts.flatMap(({ member }) => (member?.serves && member.leader?.isLeader ? [member] : [])),
+      world.hosts.flatMap(({ member }) => (member?.serves && member.leader?.leadsMajority ? [member] : [])),
     );
     hadFirewall ||= world.network.firewalls.size > 0;
     cancel = world.time.after(SAMPLE_EVERY_MS, sample);

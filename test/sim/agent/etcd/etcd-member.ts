@@ -88,6 +88,10 @@ export class EtcdMember implements MemberProcess {
     return this.leader === this && this.takesPart;
   }
 
+  get leadsMajority(): boolean {
+    return this.isLeader && this.#isMajority([this, ...this.#listPeers()]);
+  }
+
   /** Whether it would answer a linearizable read, or has done so within an election timeout. */
   get serves(): boolean {
     const { host, data, id } = this;
