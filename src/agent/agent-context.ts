@@ -186,7 +186,7 @@ export class StateStore {
     } catch (error) {
       if (!isExpectedError(error)) throw error;
       if (!hasFailed)
-        this.#machine.logger.warn("cannot store the agent's state; quorate keeps trying", { error });
+        this.#machine.logger.warn({ error }, "cannot store the agent's state; quorate keeps trying");
     }
     this.#publish(next);
   }

@@ -2,12 +2,12 @@
 
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
+import type { Logger } from "pino";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { StatusPort } from "./api/status-port.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./bootstrap-only.ts";
 import { explainJoin } from "./dry-run.ts";
@@ -112,7 +112,7 @@ export class Agent {
     const { command, chosen, issue } = await prepareMachine(this.#command, { logger, signal, isDry: false });
     this.#command = command;
     this.#program = new ChildProgram(command, logger, writeRevocationFile);
-    if (chosen !== undefined) logger.info("chose this machine's settings", chosen);
+    if (chosen !== undefined) logger.info(chosen, "chose this machine's settings");
     return withAgentLock(command.config.dataDir, logger, async () => {
       await issue();
       return this.#supervise(signal);

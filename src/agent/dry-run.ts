@@ -4,10 +4,10 @@
  */
 
 import { setMaxListeners } from "node:events";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { withConnection } from "./abort.ts";
 import { LocalMachine } from "./local-machine.ts";
 import { ChildProgram } from "./member/process/child-program.ts";

@@ -172,7 +172,7 @@ export class LocalMachine implements AgentContext {
       disk.discard();
     } catch (error) {
       if (!isExpectedError(error)) throw error;
-      logger.warn("cannot remove the data that a recovery has staged", { error });
+      logger.warn({ error }, "cannot remove the data that a recovery has staged");
     }
   }
 
@@ -215,7 +215,7 @@ export class LocalMachine implements AgentContext {
     const gap = member.findRevocationGap(this.programVersion);
     this.#warnings = gap === undefined ? problems : [...problems, { ...gap, ignoresRevoked: true }];
     for (const warning of this.#warnings)
-      logger.warn("starting the member in spite of a problem", { reason: formatProblem(warning) });
+      logger.warn({ reason: formatProblem(warning) }, "starting the member in spite of a problem");
   }
 
   setProcess(process: MemberProcess | undefined): void {

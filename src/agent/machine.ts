@@ -3,11 +3,11 @@
  * simulated one.
  */
 
+import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd/members/founding.ts";
 import type { Problem } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";

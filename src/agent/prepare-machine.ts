@@ -3,10 +3,10 @@
 import { globSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
+import type { Logger } from "pino";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import type { SignedToken } from "#client/signed/signed-token.ts";
 import { hasCode, isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { readPortRecord } from "./api/port-record.ts";
 import { getAgentFolder } from "./member/data/data-location.ts";
@@ -49,14 +49,15 @@ export async function prepareMachine(given: JoinCommand, context: StartContext):
   const previousRun = readPreviousRun(settings.member);
   if (previousRun.isPlain && listPeerUrls(etcd).length === 0) {
     const reason = `the member in ${dataDir} has run without TLS so far`;
-    context.logger.warn("keeping etcd's own defaults, which are unencrypted", { reason });
+    context.logger.warn({ reason }, "keeping etcd's own defaults, which are unencrypted");
     return keepSettings(given, reason);
   }
   const { chosen, reason, warning } = await locate(given, previousRun, context);
   if (warning !== undefined)
-    context.logger.warn("check this machine's address, and set --address if it is wrong", {
-      reason: warning,
-    });
+    context.logger.warn(
+      { reason: warning },
+      "check this machine's address, and set --address if it is wrong",
+    );
   const { address, device } = chosen;
   const name = etcd.readSetting("name") || previousRun.name || hostname();
   const key = findTokenKey(settings.token);
@@ -157,10 +158,8 @@ function warnOfMistakes(
   const others = previousRun.hasData || etcd.readSetting("data-dir") !== "" ? [] : globSync("*.etcd/member");
   if (others.length > 0)
     logger.warn(
+      { found: others.map((path) => resolve(path, "..")) },
       "starting without data, although there is data under another name; to use it, set --data-dir",
-      {
-        found: others.map((path) => resolve(path, "..")),
-      },
     );
 }
 

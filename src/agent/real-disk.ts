@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { access, mkdir, mkdtemp, rename, rmdir } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import type { Logger } from "pino";
 import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
@@ -30,7 +31,6 @@ import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { raceWithAbort } from "./abort.ts";
 import { deriveBackupKeys } from "./backup/backup-format.ts";
@@ -145,7 +145,7 @@ export class MachineDisk implements Disk {
       // and otherwise its own error is the better one.
       const identity = readIdentity(this.#own);
       if (identity === undefined) return describeUnreadable(this.#own, error);
-      this.#options.logger.warn("cannot check the member's data before its start", { error });
+      this.#options.logger.warn({ error }, "cannot check the member's data before its start");
       return identity;
     }
   }
@@ -247,7 +247,7 @@ export class MachineDisk implements Disk {
     this.#prepareWork();
     const memoryMib = estimateMemoryMib(statData(this.#own).bytes);
     const name = await runBackupJob("backUpStopped", input, signal, { memoryMib });
-    this.#options.logger.info("saved a backup", { to: input.location, name });
+    this.#options.logger.info({ to: input.location, name }, "saved a backup");
     return name;
   }
 
@@ -340,11 +340,8 @@ export class MachineDisk implements Disk {
     const size = measureFile(path);
     if (size < quotaBytes) return;
     logger.warn(
+      { "db-bytes": size, "quota-bytes": quotaBytes },
       "the new cluster's database is above its quota, so it will reject writes; raise --quota-backend-bytes",
-      {
-        "db-bytes": size,
-        "quota-bytes": quotaBytes,
-      },
     );
   }
 }

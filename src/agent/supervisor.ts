@@ -105,7 +105,7 @@ export class Supervisor implements AgentApi {
     this.setFault = local.setFault;
     this.failures = local.failures;
     this.#joinLogger = {
-      info: (msg, fields) => machine.logger.info(msg, fields),
+      info: (msg, fields) => machine.logger.info(fields, msg),
       onWait: (reason, leftMs) => (local.activity = { type: "waiting", reason, leftMs }),
     };
     this.#wait = createWaitLog(this.#joinLogger, machine.clock(signal).now);
@@ -276,7 +276,7 @@ export class Supervisor implements AgentApi {
         local.store.update((state) => ({ ...state, founding: "start" }));
         return undefined;
       case "freeze":
-        logger.warn("this machine is frozen for a recovery", { reason: step.reason });
+        logger.warn({ reason: step.reason }, "this machine is frozen for a recovery");
         local.activity = { type: "frozen", reason: step.reason };
         return this.#rehearsal
           .lendPorts(raceWithAbort(new Promise<never>(() => {}), signal), signal)
@@ -317,7 +317,7 @@ export class Supervisor implements AgentApi {
     const pauseMs = this.failures.record(failed);
     const { problem: error, advice: hint, exitCode, attempts } = this.failures.current ?? {};
     this.#local.activity = { type: "failed", reason: error };
-    this.#machine.logger.warn(MSG.memberFailed, { error, hint, "exit-code": exitCode, attempts });
+    this.#machine.logger.warn({ error, hint, "exit-code": exitCode, attempts }, MSG.memberFailed);
     await this.#machine.clock(signal).sleep(pauseMs);
     return undefined;
   }
@@ -474,7 +474,7 @@ export class Supervisor implements AgentApi {
       decision.code === "member_removed" &&
       local.store.current.attempts.length === 0
     ) {
-      this.#machine.logger.info("the member has stopped", { reason: decision.problem });
+      this.#machine.logger.info({ reason: decision.problem }, "the member has stopped");
       return { type: "exit", code: 0 };
     }
     if (decision.type !== "start") return undefined;

@@ -50,7 +50,7 @@ export async function watchMachine(
     try {
       await task();
     } catch (error) {
-      if (isExpectedError(error)) logger.debug(`cannot ${name}`, { error });
+      if (isExpectedError(error)) logger.debug({ error }, `cannot ${name}`);
       // `stop` cancels the requests to the service at once, but this loop runs until the member has shut down. That
       // cancellation is not a bug.
       else if (!signal.aborted && error !== stop.reason) logBug(logger, name, error);
@@ -82,15 +82,15 @@ export async function watchMachine(
     // Warn of an expired certificate now. Open connections keep working, so nothing else may fail for a long time.
     const expiry = describeExpiry(status);
     if (expiry !== undefined && expiry !== loggedExpiry)
-      logger.warn("new connections to this member will fail", { reason: expiry });
+      logger.warn({ reason: expiry }, "new connections to this member will fail");
     loggedExpiry = expiry;
     for (const { path, clusterId, hasLostWrites } of listData(status)) {
       if (!hasLostWrites || loggedPaths.has(path)) continue;
       loggedPaths.add(path);
-      logger.warn("this machine has writes that the recovered cluster lacks; see `quorate status`", {
-        path,
-        "cluster-id": clusterId,
-      });
+      logger.warn(
+        { path, "cluster-id": clusterId },
+        "this machine has writes that the recovered cluster lacks; see `quorate status`",
+      );
     }
   };
 

@@ -7,12 +7,12 @@
  * are unique. A target without an address is retried and then fails the bootstrap, whereas etcd omits it.
  */
 
+import type { Logger } from "pino";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import {
   type AddressResolver,
   describeLookupFailure,
@@ -66,15 +66,18 @@ export async function resolveSrvCluster(request: SrvRequest, tools: SrvTools): P
     const result = await lookUpEntries(scheme, service, request, own, names, tools);
     if (result.failure !== undefined) failures.push(result.failure);
     entries.push(...result.entries);
-    tools.logger.info(scheme === "https" ? MSG.srvLookupTls : MSG.srvLookup, {
-      "service-scheme": scheme,
-      "service-name": service,
-      "server-name": request.name,
-      "discovery-srv": request.domain,
-      "advertise-peer-urls": request.advertisePeerUrls,
-      "found-cluster": result.entries.map(({ name, url }) => `${name}=${url}`),
-      ...(result.failure === undefined ? {} : { error: result.failure }),
-    });
+    tools.logger.info(
+      {
+        "service-scheme": scheme,
+        "service-name": service,
+        "server-name": request.name,
+        "discovery-srv": request.domain,
+        "advertise-peer-urls": request.advertisePeerUrls,
+        "found-cluster": result.entries.map(({ name, url }) => `${name}=${url}`),
+        ...(result.failure === undefined ? {} : { error: result.failure }),
+      },
+      scheme === "https" ? MSG.srvLookupTls : MSG.srvLookup,
+    );
   }
   return toInitialCluster(entries, failures, request);
 }

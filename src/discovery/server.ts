@@ -1,11 +1,11 @@
 /** Assembles the discovery service: a registry, the service on top of it, and DNS, HTTP and gRPC in front. */
 
 import { hash } from "node:crypto";
+import type { Logger } from "pino";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import { formatDelegationRecords } from "#wire/discovery/about.ts";
 import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
@@ -68,10 +68,11 @@ export async function startServing(
   };
   try {
     const fileTls =
-      options.tls && (await openServerTls({ ...options.tls, files: options.tls }, logger.named("wire/pki")));
+      options.tls &&
+      (await openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "wire/pki" })));
     restoreKeys(options, logger);
     const keyEvents = new EventLog(logger);
-    const access = new Access(options.access, logger.named("discovery/access"), keyEvents);
+    const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);
 
     const zones = options.listenDns.length === 0 ? [] : buildZones(getZoneSettings(options));
     const store = await openRegistry(options, logger, hashZoneSettings(options));
@@ -80,7 +81,7 @@ export async function startServing(
       registry: store.registry,
       allowedDomains: options.dnsAllowedDomains,
       reservedNames: new Set(zones.flatMap(({ taken }) => [...taken])),
-      logger: logger.named("discovery"),
+      logger: logger.child({ caller: "discovery" }),
     });
     closers.push(() => discovery.close());
     discovery.activity.include(() => keyEvents.counts);
@@ -112,16 +113,19 @@ export async function startServing(
     closers.push(() => http.close(SHUTDOWN_DEADLINE_MS));
 
     const dnsAddresses = (dns?.addresses ?? []).map(({ host, port }) => joinHostPort(host, port));
-    logger.info(MSG.serviceReady, {
-      version: VERSION,
-      "listen-http": http.addresses,
-      "listen-dns": dnsAddresses,
-      "dns-zones": dns === undefined ? [] : options.dnsZones,
-      registry: store.location,
-      "memory-limit": formatBinarySize(options.memory.limitBytes),
-      "memory-budget": formatBinarySize(options.memory.budgetBytes),
-      try: buildFirstCommand(options, http.addresses[0] ?? "").command,
-    });
+    logger.info(
+      {
+        version: VERSION,
+        "listen-http": http.addresses,
+        "listen-dns": dnsAddresses,
+        "dns-zones": dns === undefined ? [] : options.dnsZones,
+        registry: store.location,
+        "memory-limit": formatBinarySize(options.memory.limitBytes),
+        "memory-budget": formatBinarySize(options.memory.budgetBytes),
+        try: buildFirstCommand(options, http.addresses[0] ?? "").command,
+      },
+      MSG.serviceReady,
+    );
     warnAboutNameServers(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());
@@ -140,7 +144,7 @@ async function openCertificate(
   if (acme === undefined) return undefined;
   // The ACME library is slow to load.
   const module = await import("./acme/managed-certificate.ts");
-  return new module.ManagedCertificate(acme, data, logger.named("discovery/acme"));
+  return new module.ManagedCertificate(acme, data, logger.child({ caller: "discovery/acme" }));
 }
 
 /** Returns the settings that the zones' records depend on. */
@@ -174,7 +178,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     discovery,
     budget,
     cacheBytes: options.memory.dnsCacheBytes,
-    logger: logger.named("discovery/dns"),
+    logger: logger.child({ caller: "discovery/dns" }),
   });
   metrics.include(createDnsMetrics(dns));
   discovery.activity.include(() => ({ queries: dns.stats.udpQueries + dns.stats.tcpQueries }));
@@ -189,7 +193,7 @@ function startHttpAndGrpc(
 ): Promise<HttpServer> {
   const { options, tls, discovery, metrics, budget } = core;
   const { listenHttp, clientLimit } = options;
-  const logger = core.logger.named("discovery/http");
+  const logger = core.logger.child({ caller: "discovery/http" });
   const clients = new ClientAddresses(options.trustProxy);
   const rateLimit = new RateLimit(options.rateLimit);
   rateLimit.onRejected = (ip) => discovery.storage.countRejection(ip, "rate-limit");
@@ -210,7 +214,7 @@ function startHttpAndGrpc(
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
       : undefined,
     hsts: chooseHsts(options),
-    grpcMethods: createV3Methods({ ...services, logger: core.logger.named("discovery/v3") }),
+    grpcMethods: createV3Methods({ ...services, logger: core.logger.child({ caller: "discovery/v3" }) }),
     listen: listenHttp,
     tls,
     budget,
@@ -245,5 +249,5 @@ function logPublicNotices(host: string, options: ServeOptions, logger: Logger): 
     zone &&
     `If ${domain} has websites, first set --dns-zone to a zone in another domain.\n` +
       `Anybody can choose where the names in ${zone} point, and so could read and set the cookies of ${domain} in browsers that HSTS does not cover.`;
-  logger.info(MSG.delegateDns, { records: listServedZones(options).flatMap(formatDelegationRecords), note });
+  logger.info({ records: listServedZones(options).flatMap(formatDelegationRecords), note }, MSG.delegateDns);
 }

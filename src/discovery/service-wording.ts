@@ -1,7 +1,7 @@
 /** Rewords the service's log for a terminal, and turns its ready line into a banner. */
 
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { LogFields } from "#lib/log/logger.ts";
 import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { describeRoles } from "#wire/discovery/describe-roles.ts";

@@ -2,8 +2,10 @@
  * A node's clock for v2 TTLs and JWTs, whose expiry is a date that members share. Leases, simple tokens and periodic
  * compaction use the monotonic clock instead. The engine reads this clock on every tick, so it notices each jump.
  */
+
+import type { Logger } from "pino";
 import { ExpiryClock } from "./expiry-clock.ts";
-import { type Logger, silentLogger } from "./log/logger.ts";
+import { silentLogger } from "./log/logger.ts";
 
 const TOLERANCE_MS = 1000;
 /**
@@ -23,11 +25,8 @@ export const wallClock = new ExpiryClock({
   settlesMs: JUMP_SETTLES_MS,
   onJump: (differenceMs) =>
     jumpLogger.warn(
+      { "difference-ms": differenceMs, "wait-ms": JUMP_SETTLES_MS },
       "the system clock jumped; expiry of v2 keys and JWTs ignores the jump until the new time proves stable",
-      {
-        "difference-ms": differenceMs,
-        "wait-ms": JUMP_SETTLES_MS,
-      },
     ),
 });
 

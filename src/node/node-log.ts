@@ -2,14 +2,16 @@
 import { openSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { isatty } from "node:tty";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { EarlyLogger } from "#etcd/config/read-node-config.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
+import type { LogThreshold } from "#lib/log/log-entry.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { createLogger, createLoggerWithSink, type Logger, type LogThreshold } from "#lib/log/logger.ts";
+import { createLogger, createLoggerWithSink } from "#lib/log/logger.ts";
 import { createNodeWording } from "./node-wording.ts";
 
 interface Output {
@@ -27,9 +29,9 @@ export function createEarlyLogger(): EarlyLogger {
       wording: createNodeWording(),
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
-  const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named(
-    "etcd/config",
-  );
+  const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).child({
+    caller: "etcd/config",
+  });
   return {
     ...logger,
     useFormat: (name) => {

@@ -2,8 +2,9 @@
  * Rewords a node's log for a terminal. JSON lines keep etcd's messages, because probes and alerts match them. A line
  * that is not listed here is shown unchanged.
  */
+
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { type LogMessage, MSG } from "#lib/log/log-messages.ts";
-import type { LogFields } from "#lib/log/logger.ts";
 import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 
 /** Lines that are too detailed for a terminal, or that repeat what another line says. */

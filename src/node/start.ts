@@ -3,6 +3,7 @@
  * Source: etcd `server/embed/etcd.go` (StartEtcd, Close), `serve.go`.
  */
 import { Registry } from "@prometheus-io/client";
+import type { Logger } from "pino";
 import { getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
@@ -10,7 +11,6 @@ import { type AuthTokens, openAuthTokens } from "#etcd/state/auth/auth-tokens.ts
 import { loadSqlite } from "#etcd/storage/sqlite-file.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
@@ -93,7 +93,7 @@ class MemberLifecycle {
   constructor(config: NodeConfig, log: NodeLog) {
     this.#config = config;
     this.#log = log;
-    this.#logger = log.logger.named("node/start");
+    this.#logger = log.logger.child({ caller: "node/start" });
   }
 
   async run(signal: AbortSignal): Promise<StartedMember | ClusterFull> {
@@ -104,9 +104,10 @@ class MemberLifecycle {
     // token.
     const { peers, clients, metrics } = this.#held;
     const calls = this.#calls;
-    this.#logger.info(MSG.configuringPeerListeners, {
-      "listen-peer-urls": toUrlTexts(config.listenPeerUrls),
-    });
+    this.#logger.info(
+      { "listen-peer-urls": toUrlTexts(config.listenPeerUrls) },
+      MSG.configuringPeerListeners,
+    );
     const budget = new MemoryBudget(KEYSPACE_LIMITS, this.#logger);
     const serving = { budget, onHttp2: calls.onHttp2, endsEmptyBodies: true, onRequest: clients.onRequest };
     this.#peerListeners.push(
@@ -117,9 +118,10 @@ class MemberLifecycle {
         this.#logger,
       )),
     );
-    this.#logger.info(MSG.configuringClientListeners, {
-      "listen-client-urls": toUrlTexts(config.listenClientUrls),
-    });
+    this.#logger.info(
+      { "listen-client-urls": toUrlTexts(config.listenClientUrls) },
+      MSG.configuringClientListeners,
+    );
     this.#clientListeners.push(...(await openClientListeners(config, clientTls, serving, this.#logger)));
     this.#clientListeners.push(
       ...(await openMetricsListeners(
@@ -190,8 +192,8 @@ class MemberLifecycle {
   /** @throws UsageError, EnvironmentError */
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
-    const logger = this.#log.logger.named("etcd/state/auth");
-    return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(msg, fields));
+    const logger = this.#log.logger.child({ caller: "etcd/state/auth" });
+    return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(fields, msg));
   }
 
   #openV3(node: RunningNode, tokens: AuthTokens, registry: Registry): V3Api {
@@ -219,7 +221,7 @@ class MemberLifecycle {
       clientCertAuth: clientTls.clientCertAuth,
       serverVersion: () => node.v3.node.serverVersion,
       isAuthEnabled: () => node.v3.node.machine.auth.isEnabled,
-      logger: this.#log.logger.named("node/api/v3/gateway"),
+      logger: this.#log.logger.child({ caller: "node/api/v3/gateway" }),
     });
   }
 
@@ -232,7 +234,7 @@ class MemberLifecycle {
       metrics: v3Api.getMethodMetrics,
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
-      logger: this.#log.logger.named("node/api/ui"),
+      logger: this.#log.logger.child({ caller: "node/api/ui" }),
     });
   }
 
@@ -277,44 +279,47 @@ class MemberLifecycle {
       fetchVersion: (url, timeoutMs) => getVersion(url, { tls, timeoutMs }),
       isDowngradeEnabled: (url, timeoutMs) => getDowngradeEnabled(url, { tls, timeoutMs }),
     };
-    const logger = this.#log.logger.named("node/bootstrap");
+    const logger = this.#log.logger.child({ caller: "node/bootstrap" });
     return bootstrap(this.#config, { names: systemResolver, client, logger, signal });
   }
 
   #logStart(isRestart: boolean): void {
     const config = this.#config;
     if (isRestart && (config.discovery !== "" || config.discoveryV3 !== undefined)) {
-      this.#logger.warn(MSG.discoveryIgnored, { "data-dir": config.dataDir });
+      this.#logger.warn({ "data-dir": config.dataDir }, MSG.discoveryIgnored);
     }
-    this.#logger.info(MSG.serverStarting, {
-      "etcd-version": getVersionRange(config.pinnedVersion).version,
-      "quorate-version": VERSION,
-      "node-version": process.version,
-      "member-initialized": isRestart,
-      name: config.name,
-      "data-dir": config.dataDir,
-      "wal-dir": config.walDir,
-      "force-new-cluster": config.forceNewCluster,
-      "heartbeat-interval": `${config.heartbeatMs}ms`,
-      "election-timeout": `${config.electionMs}ms`,
-      "initial-election-tick-advance": config.initialElectionTickAdvance,
-      "snapshot-count": config.snapshotCount,
-      "max-wals": config.maxWals,
-      "max-snapshots": config.maxSnapshots,
-      "snapshot-catchup-entries": config.snapshotCatchUpEntries,
-      ...this.#getUrlFields(),
-      cors: config.cors,
-      "host-whitelist": config.hostWhitelist,
-      "initial-cluster": config.initialCluster,
-      "initial-cluster-state": config.initialClusterState,
-      "initial-cluster-token": config.initialClusterToken,
-      "max-request-bytes": config.maxRequestBytes,
-      "pre-vote": config.preVote,
-      "discovery-url": config.discovery,
-      "discovery-token": config.discoveryV3?.token ?? "",
-      "discovery-endpoints": config.discoveryV3?.endpoints.join(",") ?? "",
-      "discovery-proxy": config.discoveryProxy,
-    });
+    this.#logger.info(
+      {
+        "etcd-version": getVersionRange(config.pinnedVersion).version,
+        "quorate-version": VERSION,
+        "node-version": process.version,
+        "member-initialized": isRestart,
+        name: config.name,
+        "data-dir": config.dataDir,
+        "wal-dir": config.walDir,
+        "force-new-cluster": config.forceNewCluster,
+        "heartbeat-interval": `${config.heartbeatMs}ms`,
+        "election-timeout": `${config.electionMs}ms`,
+        "initial-election-tick-advance": config.initialElectionTickAdvance,
+        "snapshot-count": config.snapshotCount,
+        "max-wals": config.maxWals,
+        "max-snapshots": config.maxSnapshots,
+        "snapshot-catchup-entries": config.snapshotCatchUpEntries,
+        ...this.#getUrlFields(),
+        cors: config.cors,
+        "host-whitelist": config.hostWhitelist,
+        "initial-cluster": config.initialCluster,
+        "initial-cluster-state": config.initialClusterState,
+        "initial-cluster-token": config.initialClusterToken,
+        "max-request-bytes": config.maxRequestBytes,
+        "pre-vote": config.preVote,
+        "discovery-url": config.discovery,
+        "discovery-token": config.discoveryV3?.token ?? "",
+        "discovery-endpoints": config.discoveryV3?.endpoints.join(",") ?? "",
+        "discovery-proxy": config.discoveryProxy,
+      },
+      MSG.serverStarting,
+    );
     if (config.unsafeNoFsync) {
       this.#logger.warn("--unsafe-no-fsync: a machine crash loses data and may corrupt the cluster");
     }
@@ -332,12 +337,12 @@ class MemberLifecycle {
   }
 
   #logServing(node: RunningNode): void {
-    this.#logger.info(MSG.serverListening, {
-      "local-member-id": formatId(node.v2.memberId),
-      ...this.#getUrlFields(),
-    });
+    this.#logger.info(
+      { "local-member-id": formatId(node.v2.memberId), ...this.#getUrlFields() },
+      MSG.serverListening,
+    );
     for (const address of this.#peerListeners.flatMap(({ urls }) => urls))
-      this.#logger.info(MSG.servingPeers, { address });
+      this.#logger.info({ address }, MSG.servingPeers);
   }
 
   #logReady(): void {
@@ -345,7 +350,7 @@ class MemberLifecycle {
     logger.info(MSG.memberReady);
     for (const address of this.#clientListeners.flatMap(({ urls }) => urls)) {
       const isPlaintext = address.startsWith("http:") || address.startsWith("unix:");
-      logger.info(isPlaintext ? MSG.servingInsecurely : MSG.servingSecurely, { address });
+      logger.info({ address }, isPlaintext ? MSG.servingInsecurely : MSG.servingSecurely);
     }
   }
 
@@ -364,12 +369,12 @@ class MemberLifecycle {
       "advertise-peer-urls": advertisePeerUrls,
       "advertise-client-urls": advertiseClientUrls,
     };
-    this.#logger.info(MSG.serverClosing, fields);
+    this.#logger.info(fields, MSG.serverClosing);
     // Close the clients first, because their requests still need the node, and the node needs its peers.
     await this.#closeClients();
     await node.stop();
     await this.close();
-    this.#logger.info(MSG.serverClosed, fields);
+    this.#logger.info(fields, MSG.serverClosed);
   }
 
   async #closeClients(): Promise<void> {

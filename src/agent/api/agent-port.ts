@@ -5,6 +5,7 @@
 
 import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
+import type { Logger } from "pino";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import {
   EnvironmentError,
@@ -17,7 +18,6 @@ import {
 } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { Listener } from "#wire/server/listener.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
@@ -107,7 +107,7 @@ export class AgentPort {
     if (fault?.problem === this.#fault?.problem) return;
     this.#fault = fault;
     if (fault !== undefined)
-      logger.warn("cannot open the agent's port; retrying", { error: formatProblem(fault) });
+      logger.warn({ error: formatProblem(fault) }, "cannot open the agent's port; retrying");
     onFault(fault);
   }
 
@@ -145,15 +145,12 @@ export class AgentPort {
       if (settings.agentPort !== undefined || !isPortInUse(error)) throw error;
       await this.#listen(app, server, ANY_FREE_PORT);
       logger.warn(
+        { "port-in-use": this.#chosenPort ?? DEFAULT_AGENT_PORT, "agent-port": this.#port },
         "the agent's port is in use, so it has taken a free one; behind a firewall, set --agent-port",
-        {
-          "port-in-use": this.#chosenPort ?? DEFAULT_AGENT_PORT,
-          "agent-port": this.#port,
-        },
       );
       this.#chosenPort = this.#port;
     }
-    logger.info("the agent's port is open", { urls: this.#listeners.flatMap(({ urls }) => urls) });
+    logger.info({ urls: this.#listeners.flatMap(({ urls }) => urls) }, "the agent's port is open");
   }
 
   /**
@@ -214,7 +211,7 @@ export class AgentPort {
       });
     } catch (error) {
       if (this.#fault === undefined)
-        this.#options.logger.warn("cannot remember the agent's port", { error: getErrorMessage(error) });
+        this.#options.logger.warn({ error: getErrorMessage(error) }, "cannot remember the agent's port");
     }
   }
 

@@ -1,8 +1,8 @@
 /** The certificates of the agent's port: the member's own if the cluster has a peer CA, and otherwise derived ones. */
 import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
+import type { Logger } from "pino";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type AllowedNames, createNameCheck } from "#wire/pki/certificate-names.ts";

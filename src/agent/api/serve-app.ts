@@ -1,8 +1,8 @@
 /** Serves one of the agent's apps at one address, within limits that keep one caller from shutting out the others. */
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
+import type { Logger } from "pino";
 import { FairPool } from "#lib/limits/fair-pool.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
 import type { ListenOptions } from "#wire/server/listen.ts";
@@ -37,7 +37,7 @@ export interface ServeAppOptions extends ListenOptions {
 export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeAppOptions): Promise<Listener> {
   // HAProxy's checks use HTTP/1.0 without a Host header, which hono rejects unless it has a default.
   const handle = getRequestListener(app.fetch, { hostname: "localhost" });
-  const warn = createThrottledLog((msg, fields) => options.logger.warn(msg, fields));
+  const warn = createThrottledLog((fields, msg) => options.logger.warn(fields, msg));
   const open = new FairPool<Socket>();
   const verified = new WeakSet<Socket>();
   return Listener.open({
@@ -60,7 +60,7 @@ export function serveApp(app: Pick<AgentApp, "fetch">, options: ServeAppOptions)
     onHttp2: undefined,
     onRejected(fields) {
       // A liveness probe connects every few seconds, and closes without a handshake.
-      if (fields["error"] !== "EOF") warn("rejected a connection to the agent's port", fields);
+      if (fields["error"] !== "EOF") warn(fields, "rejected a connection to the agent's port");
     },
   });
 }

@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Context, Hono } from "hono";
+import type { Logger } from "pino";
 import { formatProblem, isExpectedError, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import type { Listener } from "#wire/server/listener.ts";
 import { assessServing, type Readiness } from "../rules/health/readiness.ts";
@@ -45,12 +45,12 @@ export class StatusPort {
     const namedBy = `--listen-status ${joinHostPort(address.host, address.port)}`;
     try {
       const listener = await serveApp(this.#app, { address, namedBy, tls: undefined, logger });
-      logger.info("the status port is open", { urls: listener.urls });
+      logger.info({ urls: listener.urls }, "the status port is open");
       return listener;
     } catch (error) {
       const problem = formatProblem(toProblem(error));
       if (problem !== this.#loggedProblem)
-        logger.warn("cannot open the status port; retrying", { error: problem });
+        logger.warn({ error: problem }, "cannot open the status port; retrying");
       this.#loggedProblem = problem;
       this.#retry = setTimeout(() => {
         this.#opening = this.#tryToOpen();

@@ -104,9 +104,10 @@ export class MachineBackups implements BackupKeeper {
       onFailure: (error) => {
         // A backup that ends because the member stops does not count as failed.
         signal.throwIfAborted();
-        machine.logger.warn("the backup failed; the member keeps running, and quorate keeps trying", {
-          error,
-        });
+        machine.logger.warn(
+          { error },
+          "the backup failed; the member keeps running, and quorate keeps trying",
+        );
         setFault("backup", { code: "backup_failed", ...toProblem(error) });
       },
     });
@@ -241,7 +242,7 @@ class ScheduleIo implements BackupIo {
       const saved = await this.#worker.save(info, onSnapshot);
       // The listing from before the backup would make it look as if the backup had been deleted.
       this.#listing &&= { ...this.#listing, backups: [saved, ...this.#listing.backups] };
-      local.machine.logger.info("saved a backup", { to: this.#options.to, name: saved.name });
+      local.machine.logger.info({ to: this.#options.to, name: saved.name }, "saved a backup");
       return saved;
     } finally {
       local.isSavingBackup = false;

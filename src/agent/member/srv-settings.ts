@@ -1,9 +1,9 @@
 /** Replaces etcd's `--discovery-srv` with a member list, because etcd can only ask the system's resolver. */
 
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { resolveWithSystem, systemResolver } from "#lib/resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
 import { findSrvMembers } from "#node/bootstrap/srv-members.ts";

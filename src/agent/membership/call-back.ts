@@ -136,9 +136,10 @@ export async function checkReachable(
     );
   const failures = [...peerFailures, ...describe("agentFailure")];
   if (failures.length > 0)
-    machine.logger.warn("some calls to this machine fail; check the firewall", {
-      reason: failures.join(", "),
-    });
+    machine.logger.warn(
+      { reason: failures.join(", ") },
+      "some calls to this machine fail; check the firewall",
+    );
 }
 
 /** Asks another machine's agent to make the calls in `request`. Returns undefined if that agent does not respond. */

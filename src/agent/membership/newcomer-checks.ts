@@ -145,10 +145,13 @@ export async function checkLocalMachine(context: AgentContext, signal: AbortSign
   await machine.disk.tryMoves(signal);
   await tryProgram(context, signal);
   if (context.programVersion === undefined)
-    machine.logger.warn("cannot tell the version of etcd, so it is not compared with the cluster's", {
-      reason:
-        "the command logs no version, and prints none with --version; a script must pass its arguments on",
-    });
+    machine.logger.warn(
+      {
+        reason:
+          "the command logs no version, and prints none with --version; a script must pass its arguments on",
+      },
+      "cannot tell the version of etcd, so it is not compared with the cluster's",
+    );
   const fault = context.getFault("port");
   if (fault === undefined || machine.contact.agentPort !== undefined) return;
   const problem = `cannot open the agent's port, so the cluster was not changed: ${fault.problem}`;

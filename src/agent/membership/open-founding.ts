@@ -122,9 +122,10 @@ class FounderChecks {
     const cause = silence ?? stranger;
     const failure = cause && `${contact.name} cannot reach ${other.name} at ${cause}`;
     if (failure !== undefined && failure !== this.#logged.get(other.name))
-      logger.warn("a founder does not answer; check that it runs, its --address, and the firewall", {
-        reason: failure,
-      });
+      logger.warn(
+        { reason: failure },
+        "a founder does not answer; check that it runs, its --address, and the firewall",
+      );
     this.#logged.set(other.name, failure);
     return failure;
   }

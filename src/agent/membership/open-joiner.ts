@@ -1,6 +1,7 @@
 /** Bootstraps with an open token. Anyone with its URL can change such a token, so it never justifies a member change. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import {
   buildInitialCluster,
   formatMemberValue,
@@ -20,7 +21,6 @@ import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/reg
 import { foundCluster } from "#etcd/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
 import { hasProxyData, mayHaveVoted } from "../member/data/read-data.ts";

@@ -254,10 +254,7 @@ export class Replacement {
     );
     // This fails if the addition was delayed past the lease. The new member then never starts, and is removed.
     await lock.write(buildJoinRecord("promote", self, seen));
-    this.#logger.info(MSG.machineAdded, {
-      "member-id": admission.memberId,
-      learner: seen.hasLearners,
-    });
+    this.#logger.info({ "member-id": admission.memberId, learner: seen.hasLearners }, MSG.machineAdded);
     return { type: "added", ...admission };
   }
 
@@ -278,7 +275,7 @@ export class Replacement {
       this.#comparedId = member.id;
       await lock.write(record);
       await this.#cluster.promote(member.id, this.#getChangeTimeoutMs(seen));
-      this.#logger.info("promoted the learner to a voting member", { member: formatMemberLabel(member) });
+      this.#logger.info({ member: formatMemberLabel(member) }, "promoted the learner to a voting member");
     }
     // Keep the record's voter count while a voter does not respond, because that voter's removal may still be in
     // flight.
@@ -291,10 +288,10 @@ export class Replacement {
 
   #logRemoval({ member, reason }: { readonly member: ReportedMember; readonly reason: string }): void {
     const isDead = !member.isLearner || this.#seen?.liveness.get(member.id)?.type === "silent";
-    this.#logger.info(isDead ? MSG.deadMemberRemoved : "removed a stalled learner", {
-      member: formatMemberLabel(member),
-      reason,
-    });
+    this.#logger.info(
+      { member: formatMemberLabel(member), reason },
+      isDead ? MSG.deadMemberRemoved : "removed a stalled learner",
+    );
   }
 
   #getChangeTimeoutMs({ startMs }: AssessedSurvey): number {

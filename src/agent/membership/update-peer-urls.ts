@@ -153,14 +153,14 @@ export class PeerUrlKeeper {
         const current = (await list.read()).find(({ id }) => id === holder.id);
         if (current === undefined || hasMoved(current, holder)) return this.#update(list);
         await list.update({ id: holder.id, peerUrls: to });
-        logger.warn("another member was listed at this machine's address, and now has an unused port", {
-          member: formatMemberLabel(holder),
-          to,
-        });
+        logger.warn(
+          { member: formatMemberLabel(holder), to },
+          "another member was listed at this machine's address, and now has an unused port",
+        );
         return this.#update(list);
       }
       await list.update(self);
-      logger.info("updated this member's peer URLs", { from: decision.from, to: self.peerUrls });
+      logger.info({ from: decision.from, to: self.peerUrls }, "updated this member's peer URLs");
     }
     this.#isDue = false;
     this.#wasInPlace = true;
@@ -206,13 +206,13 @@ export class PeerUrlKeeper {
     for (const to of findDisplacedPeers(own, found)) {
       if (this.#relayed.has(to.id)) continue;
       this.#relayed.add(to.id);
-      logger.info("relaying this member's messages to a peer that has another member's address", {
-        member: to.id,
-        at: to.peerUrls,
-      });
+      logger.info(
+        { member: to.id, at: to.peerUrls },
+        "relaying this member's messages to a peer that has another member's address",
+      );
       void this.#io
         .relay({ clusterId: this.#location.id, from: this.#self, to })
-        .catch((error: unknown) => logger.debug("a relay has ended", { error }))
+        .catch((error: unknown) => logger.debug({ error }, "a relay has ended"))
         .finally(() => this.#relayed.delete(to.id));
     }
   }

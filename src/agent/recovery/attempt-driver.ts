@@ -178,7 +178,7 @@ export class AttemptDriver {
     );
     signal.throwIfAborted();
     store.update((state) => commitAttempt(state, id, lineage));
-    logger.info("committed the recovery", { "cluster-id": clusterId, generation });
+    logger.info({ "cluster-id": clusterId, generation }, "committed the recovery");
   }
 
   #findMachines(signal: AbortSignal): Promise<MachineSurvey> {
@@ -262,7 +262,7 @@ export class AttemptDriver {
         work();
         return true;
       } catch (error) {
-        machine.logger.warn(`cannot ${action}`, { error });
+        machine.logger.warn({ error }, `cannot ${action}`);
         return false;
       }
     };
@@ -279,16 +279,16 @@ export class AttemptDriver {
         .catch(() => undefined);
     }
     const { problem } = store.current.aborted.find(({ id }) => id === this.attempt.id) ?? why;
-    machine.logger.warn("aborted the recovery, and kept this machine's data", {
-      reason: problem,
-      command: this.attempt.command,
-    });
+    machine.logger.warn(
+      { reason: problem, command: this.attempt.command },
+      "aborted the recovery, and kept this machine's data",
+    );
   }
 
   #beginStep(step: AttemptStep): void {
     if (!this.isOpen) throw new RefusedError("attempt_superseded", "the attempt has ended");
     this.#local.driving = { id: this.attempt.id, step };
-    this.#local.machine.logger.info("recovering the cluster", { command: this.attempt.command, step });
+    this.#local.machine.logger.info({ command: this.attempt.command, step }, "recovering the cluster");
   }
 }
 

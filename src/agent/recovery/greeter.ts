@@ -168,10 +168,10 @@ export class Greeter {
     store.remember((state) => applyGreeting(state, greeting, channel, data?.clusterId));
     const after = store.current.lineage?.clusterId;
     if (after !== before && data !== undefined && after !== data.clusterId)
-      machine.logger.warn("a recovery has replaced this member's cluster", {
-        "cluster-id": after,
-        "told-by": greeting.from.name,
-      });
+      machine.logger.warn(
+        { "cluster-id": after, "told-by": greeting.from.name },
+        "a recovery has replaced this member's cluster",
+      );
   }
 
   #createGreeting(): Greeting {

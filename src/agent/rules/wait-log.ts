@@ -47,8 +47,8 @@ export function createWaitLog(
     const { min, max } = leftMs === undefined ? REPEAT_MS : COUNTDOWN_MS;
     const pauseMs = leftMs === undefined ? waitedMs : leftMs / 2;
     last = { key, sinceMs, nextMs: nowMs + Math.min(max, Math.max(min, pauseMs)) };
-    if (leftMs !== undefined) logger.info(msg, { reason, remaining: formatWholeSeconds(leftMs) });
-    else logger.info(msg, { reason, waited: waitedMs === 0 ? undefined : formatWholeSeconds(waitedMs) });
+    if (leftMs !== undefined) logger.info({ reason, remaining: formatWholeSeconds(leftMs) }, msg);
+    else logger.info({ reason, waited: waitedMs === 0 ? undefined : formatWholeSeconds(waitedMs) }, msg);
   };
 }
 

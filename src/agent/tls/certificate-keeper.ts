@@ -105,7 +105,7 @@ export class CertificateKeeper {
     } catch (error) {
       if (!isExpectedError(error)) throw error;
       if (!this.#isFailing)
-        this.#context.logger.warn("cannot issue new certificates, so the last ones stay in use", { error });
+        this.#context.logger.warn({ error }, "cannot issue new certificates, so the last ones stay in use");
       this.#isFailing = true;
     }
   }
@@ -127,13 +127,13 @@ export class CertificateKeeper {
     await this.#files.write(key, hosts);
     await writeDefaultsRecord(member.dataDir, { ...this.#record, token: key.token, domains });
     if (this.#issued !== undefined)
-      this.#context.logger.info("issued new certificates", { hosts: hosts.server });
+      this.#context.logger.info({ hosts: hosts.server }, "issued new certificates");
     this.#issued = hosts;
     const { address, device } = this.#record;
     if (device !== "" && !addresses.includes(address))
       this.#context.logger.warn(
-        "this machine does not have the member's address now; if it has moved, restart `quorate join`",
         { address },
+        "this machine does not have the member's address now; if it has moved, restart `quorate join`",
       );
   }
 }

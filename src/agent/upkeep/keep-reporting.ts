@@ -1,8 +1,8 @@
 /** Keeps a signed token up to date for as long as a member runs. */
 
+import type { Logger } from "pino";
 import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { hasSameMembers } from "#wire/signed/messages.ts";
 import type { HealthWatch } from "../rules/health/health-watch.ts";
 import type { MachineFault } from "../rules/machine-status.ts";
@@ -101,7 +101,7 @@ class FailureLog {
     this.#onFault?.({ code: error.code, problem: error.problem, advice: error.advice });
     if (this.#logged.has(error.code)) return;
     this.#logged.add(error.code);
-    this.#logger.warn("cannot report the members to the discovery service", { error });
+    this.#logger.warn({ error }, "cannot report the members to the discovery service");
   }
 
   end(): void {

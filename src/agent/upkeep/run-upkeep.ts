@@ -3,6 +3,7 @@
  * All time and I/O come from the context and `UpkeepIo`, so the simulator runs this code unchanged.
  */
 
+import type { Logger } from "pino";
 import type { ReportFacts } from "#client/signed/next-report.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
@@ -15,7 +16,7 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { abbreviateToken, type ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
@@ -145,7 +146,7 @@ class UpkeepRun {
         onFault?.({ ...toProblem(error), code: isExpectedError(error) ? error.code : undefined });
         if (getErrorMessage(error) !== logged) {
           if (isExpectedError(error))
-            logger.warn(`failed to ${step}; the member keeps running, and quorate keeps trying`, { error });
+            logger.warn({ error }, `failed to ${step}; the member keeps running, and quorate keeps trying`);
           else logBug(logger, step, error);
         }
         logged = getErrorMessage(error);
@@ -271,9 +272,10 @@ class UpkeepRun {
     let isFailing = false;
     const onFault: FaultListener = (fault) => {
       if (fault !== undefined && !isFailing)
-        machine.logger.warn("cannot report to the previous token, so its DNS name may be out of date", {
-          error: fault.problem,
-        });
+        machine.logger.warn(
+          { error: fault.problem },
+          "cannot report to the previous token, so its DNS name may be out of date",
+        );
       isFailing = fault !== undefined;
     };
     await this.#report(identity, {
@@ -359,9 +361,10 @@ async function watchHealing(
       else if (code !== "unavailable" || attempts >= ATTEMPTS_MIN) {
         onFault({ code, problem, advice });
         if (code !== logged)
-          logger.warn("a new machine with these settings could not replace a member", {
-            reason: error.message,
-          });
+          logger.warn(
+            { reason: error.message },
+            "a new machine with these settings could not replace a member",
+          );
         logged = code;
       }
     }

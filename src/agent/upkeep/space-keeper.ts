@@ -171,9 +171,10 @@ export class SpaceKeeper {
       // This takes no lock, because a full database grants none. For the same reason, no other machine can begin a
       // member change meanwhile.
       await cluster.remove(decision.member.id, getChangeTimeoutMs(startMs, this.#clock));
-      return logger.warn("removed a learner whose database is full", {
-        member: formatMemberLabel(decision.member),
-      });
+      return logger.warn(
+        { member: formatMemberLabel(decision.member) },
+        "removed a learner whose database is full",
+      );
     }
     for (const { member } of alarms) await this.#io.maintenance.disarm(member);
     logger.info("disarmed the NOSPACE alarm, because the members have room again");
@@ -216,9 +217,10 @@ export class SpaceKeeper {
     this.#leaderRounds++;
     if (this.#leaderRounds <= LEADER_ROUNDS) return;
     await this.#io.maintenance.moveLeader(successor.id);
-    this.#context.machine.logger.info("handed over the leadership before a defragmentation", {
-      to: formatMemberLabel(successor),
-    });
+    this.#context.machine.logger.info(
+      { to: formatMemberLabel(successor) },
+      "handed over the leadership before a defragmentation",
+    );
   }
 
   /**
@@ -259,11 +261,14 @@ export class SpaceKeeper {
         cause: failure,
       });
     if (failure !== undefined) throw failure;
-    this.#context.machine.logger.info("defragmented this member", {
-      before: formatHumanBytes(before.dbBytes ?? 0),
-      after: after && formatHumanBytes(after.dbBytes ?? 0),
-      took: `${Math.round(tookMs) / 1000}s`,
-    });
+    this.#context.machine.logger.info(
+      {
+        before: formatHumanBytes(before.dbBytes ?? 0),
+        after: after && formatHumanBytes(after.dbBytes ?? 0),
+        took: `${Math.round(tookMs) / 1000}s`,
+      },
+      "defragmented this member",
+    );
   }
 
   #isServing(): Promise<boolean> {
@@ -316,11 +321,8 @@ export class SpaceKeeper {
     const isNear = getQuotaShare(own.member) >= QUOTA_SHARES.warn && !own.member.isQuotaLifted;
     if (isNear && !this.#hasWarned)
       this.#context.machine.logger.warn(
+        { size: formatQuotaShare(own.member), advice: `if this lasts, ${adviseNearQuota(own)}` },
         "the database is nearing its quota, at which the cluster rejects writes",
-        {
-          size: formatQuotaShare(own.member),
-          advice: `if this lasts, ${adviseNearQuota(own)}`,
-        },
       );
     this.#hasWarned = isNear;
   }
@@ -328,7 +330,7 @@ export class SpaceKeeper {
   #fail(error: RefusedError | LastingError): number {
     const { machine, getFault, setFault } = this.#context;
     if (getFault("space") === undefined)
-      machine.logger.warn("cannot make room in the database; quorate keeps trying", { error });
+      machine.logger.warn({ error }, "cannot make room in the database; quorate keeps trying");
     setFault("space", error);
     return ROUND_MS.fault;
   }

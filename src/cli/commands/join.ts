@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { constants } from "node:os";
+import type { Logger } from "pino";
 import { Agent } from "#agent/agent.ts";
 import { createJoinWording } from "#agent/member/join-wording.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
@@ -21,7 +22,7 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
-import { createLogger, type Logger } from "#lib/log/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { registerProxy } from "#node/bootstrap/register-proxy.ts";
@@ -97,7 +98,9 @@ export const join: Command = defineCommand({
     const command = readJoinCommand({ values: { ...values, watchdog }, given, typed }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = selectLineFormat(values.logFormat, process.stderr, { wording: createJoinWording() });
-    const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).named("agent");
+    const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).child({
+      caller: "agent",
+    });
     if (process.env[JOIN_URL_VARIABLE] && etcd.discovery.source === "etcd")
       logger.warn(
         `ignoring ${JOIN_URL_VARIABLE}, because etcd has a discovery setting of its own; to use the variable, remove that setting`,
@@ -134,7 +137,7 @@ function readUnitWatchdogMs(): number {
 function handleSignals(agent: Agent, logger: Logger): AbortSignal {
   const stopping = new AbortController();
   const signalled = waitForStopSignal((second) => {
-    logger.warn("received a second signal; exiting immediately", { signal: second });
+    logger.warn({ signal: second }, "received a second signal; exiting immediately");
     void agent.forward("SIGKILL");
     endBySignal(second);
   });

@@ -4,6 +4,7 @@
  */
 
 import { flushCompileCache } from "node:module";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
 import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
@@ -17,7 +18,6 @@ import { loadLate } from "#lib/load-late.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
@@ -75,10 +75,10 @@ export const node: Command = {
     } catch (error) {
       return reportFlagError(error, early);
     }
-    const logger = log.logger.named(CALLER);
+    const logger = log.logger.child({ caller: CALLER });
     logRuntimeProblems(logger);
     logClockJumps(logger);
-    logger.info(MSG.running, { args: ["quorate", "node", ...hideArguments(argv)] });
+    logger.info({ args: ["quorate", "node", ...hideArguments(argv)] }, MSG.running);
     return runUntilStopped(config, log, (signal) => start(config, log, signal));
   },
 };
@@ -102,8 +102,8 @@ function reportFlagError(error: unknown, early: Logger): number {
   }
   if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
   if (error.code === "variable_shadowed") early.fatal(error.message);
-  else early.warn(MSG.invalidFlags, { error });
-  if (error.code === "advertise_client_urls") early.warn(MSG.noClientUrls, { error });
+  else early.warn({ error }, MSG.invalidFlags);
+  if (error.code === "advertise_client_urls") early.warn({ error }, MSG.noClientUrls);
   return 1;
 }
 
@@ -127,10 +127,10 @@ async function runUntilStopped(
   log: NodeLog,
   open: (signal: AbortSignal) => Promise<Serving>,
 ): Promise<number> {
-  const logger = log.logger.named(CALLER);
+  const logger = log.logger.child({ caller: CALLER });
   const starting = new AbortController();
   const signalled = waitForStopSignal((second) => {
-    logger.warn("received a second signal; exiting immediately", { signal: second });
+    logger.warn({ signal: second }, "received a second signal; exiting immediately");
     endBySignal(second);
   });
   void signalled.then((signal) => starting.abort(new Error(`stopped by ${signal} while starting`)));
@@ -141,10 +141,10 @@ async function runUntilStopped(
   } catch (error) {
     if (starting.signal.aborted) return abandonStart(await signalled, logger);
     if (!(error instanceof RefusedError || error instanceof EnvironmentError)) throw error;
-    logStartFailure(error, config, logger.named("node/start-failure"));
+    logStartFailure(error, config, logger.child({ caller: "node/start-failure" }));
     return 1;
   }
-  const systemd = new SystemdNotifier(process.env, logger.named("cli/support/systemd-notify"));
+  const systemd = new SystemdNotifier(process.env, logger.child({ caller: "cli/support/systemd-notify" }));
   await systemd.notify("READY=1");
   // Otherwise the compile cache is written only if the process exits normally.
   flushCompileCache();
@@ -166,13 +166,13 @@ function abandonStart(signal: NodeJS.Signals, logger: Logger): never {
 
 function toExitCode(reason: StopReason, logger: Logger): number {
   if (reason.type !== "failed") return 0;
-  logger.fatal("the node cannot continue", { error: reason.error });
+  logger.fatal({ error: reason.error }, "the node cannot continue");
   return 1;
 }
 
 /** Chooses between member and proxy: first by the data directory, then by the flags, then by discovery. */
 async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Promise<Serving> {
-  const logger = log.logger.named(CALLER);
+  const logger = log.logger.child({ caller: CALLER });
   checkDataOwner(config);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
@@ -199,7 +199,7 @@ function createProxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTo
   return {
     names: systemResolver,
     client: { fetchMembers: unused, fetchVersion: unused, isDowngradeEnabled: unused },
-    logger: logger.named("node/bootstrap"),
+    logger: logger.child({ caller: "node/bootstrap" }),
     signal,
   };
 }
@@ -211,23 +211,23 @@ async function startAsProxy(
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
-  const proxy = await startProxy(config, peerUrls, log.logger.named("node/proxy"));
+  const proxy = await startProxy(config, peerUrls, log.logger.child({ caller: "node/proxy" }));
   // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
   process.removeAllListeners("uncaughtException");
-  process.on("uncaughtException", (error) => logBug(log.logger.named(CALLER), "unknown", error));
-  log.logger.named(CALLER).info(MSG.proxyReady, { "client-urls": proxy.clientUrls });
+  process.on("uncaughtException", (error) => logBug(log.logger.child({ caller: CALLER }), "unknown", error));
+  log.logger.child({ caller: CALLER }).info({ "client-urls": proxy.clientUrls }, MSG.proxyReady);
   return { stopped: new Promise(() => {}), stop: () => proxy.close(PROXY_DEADLINE_MS) };
 }
 
 /** Routes Node's warnings and uncaught exceptions to the log, so that standard error holds only log lines. */
 function logRuntimeProblems(logger: Logger): void {
   process.removeAllListeners("warning");
-  process.on("warning", ({ name, message }) => logger.warn("Node.js warning", { name, error: message }));
+  process.on("warning", ({ name, message }) => logger.warn({ name, error: message }, "Node.js warning"));
   process.on("uncaughtException", (error) => {
-    logger.fatal("a bug stopped the node; please report it", {
-      error: error.message,
-      stacktrace: error.stack,
-    });
+    logger.fatal(
+      { error: error.message, stacktrace: error.stack },
+      "a bug stopped the node; please report it",
+    );
     process.exit(2);
   });
 }

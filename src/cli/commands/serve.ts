@@ -55,13 +55,13 @@ export const serve: Command = {
       wording: createServiceWording(options, signInLink),
       isDebug: () => options.logLevel === "debug",
     });
-    const logger = createLogger(options.logLevel, createBatchedWriter(process.stderr), format).named(
-      "cli/commands/serve",
-    );
+    const logger = createLogger(options.logLevel, createBatchedWriter(process.stderr), format).child({
+      caller: "cli/commands/serve",
+    });
     for (const warning of warnings) logger.warn(warning);
     // Handle signals before opening anything, so that a signal during start-up also stops the service gracefully.
     const stopping = waitForStopSignal((second) => {
-      logger.warn("received a second signal; exiting immediately", { signal: second });
+      logger.warn({ signal: second }, "received a second signal; exiting immediately");
       process.exit(1);
     });
     const serving = await startServing(options, logger, {
@@ -76,7 +76,7 @@ export const serve: Command = {
     // Otherwise the compile cache is written only if the process exits normally.
     flushCompileCache();
     const signal = await stopping;
-    logger.info("stopping: finishing requests in flight", { signal, "deadline-ms": SHUTDOWN_DEADLINE_MS });
+    logger.info({ signal, "deadline-ms": SHUTDOWN_DEADLINE_MS }, "stopping: finishing requests in flight");
     await systemd.notify("STOPPING=1");
     await serving.close();
     logger.info("stopped");

@@ -1,6 +1,7 @@
 /** Handles the signals that stop a server. */
+
+import type { Logger } from "pino";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 export const STOP_SIGNALS = ["SIGTERM", "SIGINT"] as const;
 
@@ -36,7 +37,7 @@ export function waitForStopSignal(
 /** Logs the signal with the same message as etcd. */
 export function logSignal(signal: NodeJS.Signals, logger: Logger): void {
   const name = signal === "SIGTERM" ? "terminated" : "interrupt";
-  logger.named("cli/support/stop-signal").info(MSG.signalReceived, { signal: name });
+  logger.child({ caller: "cli/support/stop-signal" }).info({ signal: name }, MSG.signalReceived);
 }
 
 /**

@@ -4,9 +4,9 @@
  */
 import { execFile } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
+import type { Logger } from "pino";
 import type { Environment } from "#lib/flags/parse.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 
 const TIMEOUT_MS = 5000;
@@ -39,8 +39,8 @@ export class SystemdNotifier {
     // Only the main process reports a stop. An agent also stops its member for a recovery, and systemd must not stop
     // the unit then.
     if (state === "STOPPING=1" && this.#mainPid !== process.pid) return;
-    this.#logger.info("notifying init daemon", { state });
-    if (await this.#send(state)) this.#logger.info("successfully notified init daemon", { state });
+    this.#logger.info({ state }, "notifying init daemon");
+    if (await this.#send(state)) this.#logger.info({ state }, "successfully notified init daemon");
     if (state === "READY=1") this.startWatchdog();
   }
 
@@ -79,11 +79,14 @@ export class SystemdNotifier {
     return new Promise((resolve) => {
       execFile(this.#program, [`--pid=${this.#mainPid}`, ...states], options, (error, _stdout, stderr) => {
         if (error !== null) {
-          this.#logger.error("failed to notify systemd for readiness", {
-            state: states[0],
-            error: stderr.trim() || error.message,
-            hint: "systemd-notify must be installed, and the unit needs NotifyAccess=all",
-          });
+          this.#logger.error(
+            {
+              state: states[0],
+              error: stderr.trim() || error.message,
+              hint: "systemd-notify must be installed, and the unit needs NotifyAccess=all",
+            },
+            "failed to notify systemd for readiness",
+          );
         }
         resolve(error === null);
       });

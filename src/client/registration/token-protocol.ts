@@ -1,8 +1,9 @@
 /** Bootstraps with a discovery token over the v2 or the v3 protocol, and logs the progress in etcd's wording. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { InitialCluster } from "./initial-cluster.ts";
 import type { Registrant, RegistrationProgress } from "./rules.ts";
@@ -52,7 +53,7 @@ export function bootstrapWithToken(
 ): Promise<InitialCluster> {
   const { token, logFields, hint } = protocol;
   const info = (msg: string, fields: LogFields): void =>
-    context.logger.info(msg, { ...logFields, ...fields });
+    context.logger.info({ ...logFields, ...fields }, msg);
   const self = formatId(computeMemberId(member.peerUrls, token));
   const logged = new Set<string>();
   let previous = "";
@@ -62,14 +63,14 @@ export function bootstrapWithToken(
     previous = current;
     for (const name of names.filter((each) => !logged.has(each))) {
       logged.add(name);
-      if (name === member.name) info(MSG.foundSelf, { self, name });
-      else info(MSG.foundPeer, { peer: name });
+      if (name === member.name) info({ self, name }, MSG.foundSelf);
+      else info({ peer: name }, MSG.foundPeer);
     }
     const found = { "found-peers": names.length };
     const missing = { "needed-peers": size - names.length, ...(hint !== undefined && { hint }) };
     const own = member.name !== "" && !logged.has(member.name) && { registering: true };
-    if (names.length >= size) info(MSG.foundAllPeers, found);
-    else info(MSG.waitingForPeers, { ...found, ...missing, ...own });
+    if (names.length >= size) info(found, MSG.foundAllPeers);
+    else info({ ...found, ...missing, ...own }, MSG.waitingForPeers);
   });
 }
 

@@ -41,14 +41,13 @@ export function createV2Protocol(
     async register(member, { mark, logger, signal }, progress) {
       const proxyUrl = parseProxy(proxy);
       if (proxyUrl !== undefined)
-        logger.info("running proxy with discovery", { "proxy-url": redactPassword(proxyUrl) });
+        logger.info({ "proxy-url": redactPassword(proxyUrl) }, "running proxy with discovery");
       const retry = (error: string, ms: number): void => {
-        logger.warn(MSG.discoveryUnreachable, { ...logFields, error });
-        logger.info(MSG.discoveryRetry, {
-          url: tokenUrl,
-          reason: "cluster status check",
-          backoff: `${(ms / 1000).toFixed(1)}s`,
-        });
+        logger.warn({ ...logFields, error }, MSG.discoveryUnreachable);
+        logger.info(
+          { url: tokenUrl, reason: "cluster status check", backoff: `${(ms / 1000).toFixed(1)}s` },
+          MSG.discoveryRetry,
+        );
       };
       const earlier = mark.exists() ? {} : ({ earlierRegistration: "rejected" } as const);
       const request = { ...member, tokenUrl, tls, proxy, ...(role ? { role } : earlier) };

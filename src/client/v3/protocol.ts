@@ -78,12 +78,8 @@ export function createV3Protocol(config: DiscoveryV3Config): TokenProtocol {
           reason === "register member"
             ? "register member itself"
             : "get cluster status from discovery service";
-        logger.warn(`failed to ${action}`, { ...logFields, error });
-        logger.info(MSG.discoveryRetry, {
-          ...logFields,
-          reason,
-          backoff: formatGoDuration(ms),
-        });
+        logger.warn({ ...logFields, error }, `failed to ${action}`);
+        logger.info({ ...logFields, reason, backoff: formatGoDuration(ms) }, MSG.discoveryRetry);
       };
       const rpc = await openDiscoveryRpc(config);
       const tools: TokenV3Tools = { rpc, mark, signal, progress, retry, sleep: (ms) => pause(ms, signal) };

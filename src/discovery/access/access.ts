@@ -4,8 +4,8 @@ import { timingSafeEqual } from "node:crypto";
 import { existsSync } from "node:fs";
 import { LRUCache } from "lru-cache";
 import { customAlphabet } from "nanoid";
+import type { Logger } from "pino";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
@@ -72,7 +72,7 @@ export class Access {
   ) {
     if (generatesAdminKey && adminKeyFile !== undefined && !existsSync(adminKeyFile)) {
       writePrivateFile(adminKeyFile, `admin ${generateKey()}\n`);
-      logger.info("generated an admin key", { file: adminKeyFile });
+      logger.info({ file: adminKeyFile }, "generated an admin key");
     }
     this.newKeys = newKeyFile === undefined ? undefined : new KeyFile(newKeyFile, logger);
     this.adminKeys = adminKeyFile === undefined ? undefined : new KeyFile(adminKeyFile, logger);

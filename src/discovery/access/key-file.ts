@@ -1,7 +1,7 @@
 /** A file of named keys, with `NAME KEY` on each line. Errors never quote a line, because any word could be a key. */
 import { hash, timingSafeEqual } from "node:crypto";
+import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { loadWithReload } from "#wire/pki/reloading.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";

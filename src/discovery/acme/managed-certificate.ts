@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { Registry as MetricRegistry } from "@prometheus-io/client";
+import type { Logger } from "pino";
 import { getErrorMessage } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
@@ -76,9 +76,10 @@ export class ManagedCertificate implements ServerTls {
       if (existsSync(certificate))
         this.#issued = parseCertificate(certificate, readFileSync(certificate), options.host);
     } catch (error) {
-      logger.warn("the stored certificate cannot be used; ordering a new one", {
-        error: getErrorMessage(error),
-      });
+      logger.warn(
+        { error: getErrorMessage(error) },
+        "the stored certificate cannot be used; ordering a new one",
+      );
     }
     // A crash just after the certificate was stored leaves the record of an unfinished attempt.
     if (computeRenewalTime(this.#issued) > Date.now())
@@ -161,11 +162,14 @@ export class ManagedCertificate implements ServerTls {
       });
       // Pause even after a success, in case the new certificate is already due for renewal.
       this.#retry = { failures: 0, notBeforeMs: Date.now() + computeRetryDelay(1, this.#issued), error: "" };
-      this.#logger.info("obtained a certificate; new connections use it", {
-        host: this.#options.host,
-        "not-after": new Date(this.#issued.toMs).toISOString(),
-        "renew-at": new Date(computeRenewalTime(this.#issued)).toISOString(),
-      });
+      this.#logger.info(
+        {
+          host: this.#options.host,
+          "not-after": new Date(this.#issued.toMs).toISOString(),
+          "renew-at": new Date(computeRenewalTime(this.#issued)).toISOString(),
+        },
+        "obtained a certificate; new connections use it",
+      );
     } catch (error) {
       if (this.#stop.signal.aborted) return;
       const reason = timeout.aborted
@@ -194,11 +198,10 @@ export class ManagedCertificate implements ServerTls {
       key,
       challenges: this.challenges,
       onTerms: (terms) =>
-        this.#logger.info("ordering a certificate, which accepts the CA's terms", {
-          host,
-          "acme-directory": directory,
-          terms: truncate(toPrintable(terms), ERROR_CHARS_MAX),
-        }),
+        this.#logger.info(
+          { host, "acme-directory": directory, terms: truncate(toPrintable(terms), ERROR_CHARS_MAX) },
+          "ordering a certificate, which accepts the CA's terms",
+        ),
       ...events,
       signal,
     });
@@ -219,12 +222,15 @@ export class ManagedCertificate implements ServerTls {
   #logFailure(): void {
     const expiry = this.#issued && new Date(this.#issued.toMs).toISOString();
     const effect = expiry === undefined ? "HTTPS does not work yet" : "the old one stays in use";
-    this.#logger.error(`cannot obtain a certificate; ${effect}`, {
-      error: this.#retry.error,
-      "not-after": expiry,
-      "next-attempt": new Date(this.#retry.notBeforeMs).toISOString(),
-      "retry-now": `delete ${this.#files.retry} and restart`,
-    });
+    this.#logger.error(
+      {
+        error: this.#retry.error,
+        "not-after": expiry,
+        "next-attempt": new Date(this.#retry.notBeforeMs).toISOString(),
+        "retry-now": `delete ${this.#files.retry} and restart`,
+      },
+      `cannot obtain a certificate; ${effect}`,
+    );
   }
 }
 
@@ -240,10 +246,10 @@ function prepareAccountKey(file: string, logger: Logger): void {
       return;
     } catch (error) {
       writePrivateFile(`${file}.damaged`, pem);
-      logger.warn("the ACME account key cannot be used; creating a new account", {
-        error: getErrorMessage(error),
-        "moved-to": `${file}.damaged`,
-      });
+      logger.warn(
+        { error: getErrorMessage(error), "moved-to": `${file}.damaged` },
+        "the ACME account key cannot be used; creating a new account",
+      );
     }
   }
   writePrivateFile(file, generatePrivateKey());

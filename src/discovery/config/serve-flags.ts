@@ -22,8 +22,8 @@ import { checkNoArguments, type Environment, parseFlags } from "#lib/flags/parse
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { decodeZone } from "#lib/ipv6-zone.ts";
+import { LOG_LEVELS } from "#lib/log/log-entry.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
-import { LOG_LEVELS } from "#lib/log/logger.ts";
 import { parseNetwork } from "#lib/networks.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import { normalizeDnsName } from "../rules/domain-name.ts";

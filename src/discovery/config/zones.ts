@@ -1,5 +1,5 @@
 /** The zones that a service publishes at `/about`, and the CAA records and HSTS header that protect their names. */
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { listAddresslessServers, type ServedZone } from "#wire/discovery/about.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
@@ -29,9 +29,9 @@ export function warnAboutNameServers(options: ServeOptions, logger: Logger): voi
   const names = new Set(listServedZones(options).flatMap(listAddresslessServers));
   if (names.size === 0) return;
   logger.warn(
+    { "name-servers": [...names] },
     "a name server has no address in its own zone, so resolvers and secondaries may reject the zone; set " +
       "--dns-name-server-address to the address at which they reach this service, or --dns-name-server to a name outside the zone",
-    { "name-servers": [...names] },
   );
 }
 

@@ -10,9 +10,9 @@ import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import { Packet } from "dns2";
+import type { Logger } from "pino";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { MessageWriter } from "./message.ts";
@@ -69,7 +69,7 @@ export class Notifier {
     this.#times = options.times ?? NOTIFY_TIMES;
     this.#name = joinHostPort(target.host, target.port);
     this.#socket = createSocket(isIPv6(target.host) ? "udp6" : "udp4");
-    this.#socket.on("error", (error) => logger.warn("cannot send NOTIFY", { secondary: this.#name, error }));
+    this.#socket.on("error", (error) => logger.warn({ secondary: this.#name, error }, "cannot send NOTIFY"));
     this.#socket.on("message", (answer) => this.#handleAnswer(answer));
     this.#socket.bind(0, chooseSourceAddress(target.host, options.sources));
   }
@@ -109,7 +109,7 @@ export class Notifier {
     this.#schedule(zone, state, computeBackoffMs(state.attempts, { minMs: retryMs, maxMs: retryMaxMs }));
     if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
       this.#hasWarned = true;
-      this.#options.logger.warn("a secondary does not answer NOTIFY", { secondary: this.#name, zone });
+      this.#options.logger.warn({ secondary: this.#name, zone }, "a secondary does not answer NOTIFY");
     }
   }
 
@@ -125,12 +125,7 @@ export class Notifier {
       this.#hasWarned = false;
       if (rcode !== 0 && rcode !== this.#lastRcode) {
         const cure = "check that the secondary has the zone, with this server as its primary";
-        this.#options.logger.warn("a secondary refused NOTIFY", {
-          secondary: this.#name,
-          zone,
-          rcode,
-          cure,
-        });
+        this.#options.logger.warn({ secondary: this.#name, zone, rcode, cure }, "a secondary refused NOTIFY");
       }
       this.#lastRcode = rcode;
     }

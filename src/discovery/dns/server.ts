@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { isIPv6, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { Registry as MetricRegistry } from "@prometheus-io/client";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
@@ -21,7 +22,6 @@ import { FairPool } from "#lib/limits/fair-pool.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { Networks } from "#lib/networks.ts";
@@ -82,7 +82,7 @@ export class DnsServer {
   readonly #udpQueries: UdpQueries;
   readonly #transfers: ZoneTransfers;
   readonly #bound: BoundAddress[] = [];
-  readonly #logFailure = createThrottledLog((msg, fields) => this.#logger.error(msg, fields));
+  readonly #logFailure = createThrottledLog((fields, msg) => this.#logger.error(fields, msg));
   #stopNotifying: (() => void) | undefined;
   #tcpQueries = 0;
 
@@ -104,14 +104,14 @@ export class DnsServer {
 
   constructor(options: DnsOptions) {
     this.#options = options;
-    this.#logger = options.logger.named("discovery/dns/server");
+    this.#logger = options.logger.child({ caller: "discovery/dns/server" });
     this.#responder = new Responder(options);
     this.#udpQueries = new UdpQueries(this.#responder, options.rateLimit);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
       discovery: options.discovery,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
-      logger: options.logger.named("discovery/dns/transfer"),
+      logger: options.logger.child({ caller: "discovery/dns/transfer" }),
     });
   }
 
@@ -162,7 +162,7 @@ export class DnsServer {
     }
 
     for (const { host, port } of this.#bound)
-      this.#logger.info(MSG.servingDns, { address: joinHostPort(host, port), zones });
+      this.#logger.info({ address: joinHostPort(host, port), zones }, MSG.servingDns);
     warnAboutWildcards(this.#bound, this.#logger);
     if (rateLimit === 0 && !this.#bound.every(({ host }) => isLoopbackAddress(host)))
       this.#logger.warn(
@@ -198,7 +198,6 @@ export class DnsServer {
     for (const [{ host, port }, error] of skipped) {
       if (this.#bound.length === 0) throw error;
       this.#logger.warn(
-        "cannot serve DNS on one address; if resolvers need it, restart the service once the address is usable",
         {
           address: joinHostPort(host, port),
           // The kernel lists an IPv6 address during duplicate address detection, but it cannot be bound yet.
@@ -206,6 +205,7 @@ export class DnsServer {
             ? "the address is tentative or was removed"
             : getErrorMessage(error),
         },
+        "cannot serve DNS on one address; if resolvers need it, restart the service once the address is usable",
       );
     }
   }
@@ -220,7 +220,7 @@ export class DnsServer {
         const zone = must(responder.findZoneByName(name), () => `NOTIFY for the unknown zone ${name}`);
         return encodeNotify(name, responder.getSoa(zone), id);
       },
-      logger: logger.named("discovery/dns/notify"),
+      logger: logger.child({ caller: "discovery/dns/notify" }),
     };
     const notifiers = secondaries.map((secondary) => new Notifier(secondary, options));
     const notify = (zones: readonly Zone[]): void => {
@@ -273,7 +273,7 @@ export class DnsServer {
   readonly #onError = (error: unknown): void => {
     if (isOutage(error)) return;
     const isExpected = error instanceof EnvironmentError || (error instanceof Error && "syscall" in error);
-    if (isExpected) this.#logFailure("failed to answer DNS queries", { error });
+    if (isExpected) this.#logFailure({ error }, "failed to answer DNS queries");
     else logBug(this.#logger, "DNS query", error);
   };
 }
@@ -369,8 +369,8 @@ function warnAboutWildcards(bound: readonly HostPort[], logger: Logger): void {
       .map(({ address }) => joinHostPort(address, port));
     if (own.length < 2) continue;
     logger.warn(
-      "this machine has several addresses, and UDP responses may come from the wrong one; list each address in --listen-dns",
       { instead: own.map((address) => `--listen-dns ${address}`).join(" ") },
+      "this machine has several addresses, and UDP responses may come from the wrong one; list each address in --listen-dns",
     );
   }
 }

@@ -4,9 +4,9 @@
  * transfer has a higher serial, so its NOTIFY triggers another transfer.
  */
 import { Packet } from "dns2";
+import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
 import type { OnDamaged, RegistryChanges, RegistryVersion, RegistryView } from "../registry/journal.ts";
@@ -46,8 +46,8 @@ interface TransferPlan {
 
 export class ZoneTransfers {
   readonly #options: TransferOptions;
-  readonly #logRejection = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
-  readonly #logDamage = createThrottledLog((msg, fields) => this.#options.logger.warn(msg, fields));
+  readonly #logRejection = createThrottledLog((fields, msg) => this.#options.logger.warn(fields, msg));
+  readonly #logDamage = createThrottledLog((fields, msg) => this.#options.logger.warn(fields, msg));
   #running = 0;
   /** The number of successful transfers, by what they sent: the whole zone or a difference. */
   readonly completed = { axfr: 0, ixfr: 0 };
@@ -68,7 +68,7 @@ export class ZoneTransfers {
     const zone = responder.findZoneByName(query.name);
     if (!allowed.has(from)) {
       const cure = "allow the client with --dns-secondary or --dns-allow-transfer";
-      this.#logRejection("refused a zone transfer", { from, zone: zone?.name, cure });
+      this.#logRejection({ from, zone: zone?.name, cure }, "refused a zone transfer");
       return buildEmptyReply(query, message, RCODE.REFUSED);
     }
     if (zone === undefined) return buildEmptyReply(query, message, RCODE.NOTAUTH);
@@ -117,7 +117,7 @@ export class ZoneTransfers {
       this.completed[type]++;
       const tookMs = Math.round(performance.now() - startedAt);
       const fields = { zone: zone.name, to: from, type, since, serial, records, bytes, tookMs };
-      this.#options.logger.info("transferred a zone", fields);
+      this.#options.logger.info(fields, "transferred a zone");
     } catch (error) {
       // The registry may have been closed during a long transfer. Report that as a shutdown.
       this.#options.discovery.checkReady();
@@ -131,11 +131,10 @@ export class ZoneTransfers {
   async #plan(zone: Zone, since: number | undefined): Promise<TransferPlan> {
     const { responder, discovery } = this.#options;
     const onDamaged = (token: Token, error: unknown): void =>
-      this.#logDamage("left a token with malformed data out of a zone transfer", {
-        zone: zone.name,
-        "token-hash": hashToken(token),
-        error,
-      });
+      this.#logDamage(
+        { zone: zone.name, "token-hash": hashToken(token), error },
+        "left a token with malformed data out of a zone transfer",
+      );
     const contents = new ZoneContents(zone, responder, onDamaged);
     const version = await discovery.readVersion();
     const serial = toSoaSerial(version.index);

@@ -215,13 +215,16 @@ function observeRequests(
     const isPoll = endpoint === "token" && url.includes("wait=true");
     metrics.countResponse(endpoint, method, status, isPoll ? undefined : startedAt);
     if (options.logLevel === "debug")
-      logger.debug("request", {
-        method,
-        ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
-        status,
-        "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
-        "remote-addr": clients.getAddress(c),
-      });
+      logger.debug(
+        {
+          method,
+          ...(endpoint === "token" ? getKeyLogFields(path) : { path }),
+          status,
+          "took-ms": Math.round((performance.now() - startedAt) * 1000) / 1000,
+          "remote-addr": clients.getAddress(c),
+        },
+        "request",
+      );
     if (c.get("isLongLived") === true) holdResponse(c);
     return response;
   };

@@ -5,13 +5,13 @@
 import type { IncomingMessage, RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import { joinHostPort, unmapIpv4 } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { Methods } from "#wire/grpc/service.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
@@ -186,7 +186,7 @@ export class HttpServer {
         hostOptional: true,
         hasSmallBodies: true,
         buildRejection: (reason) => buildJsonRejection(reason, options.index()),
-        onRejected: (fields) => logger.debug("TLS handshake failed", fields),
+        onRejected: (fields) => logger.debug(fields, "TLS handshake failed"),
         logger,
       });
       this.#listeners.push(listener);

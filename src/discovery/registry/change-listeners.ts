@@ -1,6 +1,7 @@
 /** The subscribers to a registry's changes. An exception in one of them does not affect the others. */
+
+import type { Logger } from "pino";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 
 /** A durable change. `before` is undefined for a new cluster, and `after` for a deleted or expired one. */

@@ -4,9 +4,9 @@
  * time (etcd/peer-clocks.ts).
  */
 import { hostname } from "node:os";
+import type { Logger } from "pino";
 import { joinHostPort } from "#lib/host-port.ts";
 import { isJsonObject } from "#lib/json-object.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 
 /** Front ends announce their time every 30 s. One that is silent for this long no longer counts. */
@@ -79,10 +79,10 @@ export class FrontEnds {
       .map(([flag, value]) => `--${flag} is ${String(access[flag])} there and ${String(value)} here`);
     this.#peers.set(name, { name, differences, heardAt: performance.now() });
     if (differences.length > 0 && differences.join() !== known?.differences.join())
-      this.#logger.warn("another front end has different access flags; give all front ends the same ones", {
-        "front-end": name,
-        differences,
-      });
+      this.#logger.warn(
+        { "front-end": name, differences },
+        "another front end has different access flags; give all front ends the same ones",
+      );
   }
 
   #forgetSilent(): void {

@@ -3,8 +3,8 @@
  * including staged changes, while reads see only durable state. All tokens share one sequence of indexes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { planMemory } from "../config/memory-plan.ts";
 import { getLastCreationIndex, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
@@ -46,8 +46,8 @@ export class LocalRegistry implements Registry {
 
   /** The registry takes ownership of the store and closes it. */
   constructor(store: SqliteStore, parent: Logger, cacheBytes = planMemory().tokenCacheBytes) {
-    const logger = parent.named("discovery/registry");
-    const logFailedBatch = createThrottledLog((msg, fields) => logger.error(msg, fields));
+    const logger = parent.child({ caller: "discovery/registry" });
+    const logFailedBatch = createThrottledLog((fields, msg) => logger.error(fields, msg));
     this.listeners = new ChangeListeners(logger);
     this.usage = store.usage;
     this.#store = store;
@@ -59,7 +59,7 @@ export class LocalRegistry implements Registry {
         for (const change of changes) this.listeners.notifyChange(change, this.index);
       },
       failed: (changes, error) => {
-        logFailedBatch("a batch of changes could not be stored", { changes: changes.length, error });
+        logFailedBatch({ changes: changes.length, error }, "a batch of changes could not be stored");
         for (const change of changes) this.#tokens.drop(change.token);
       },
     });

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { describeStore } from "../config/store-flags.ts";
 import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
@@ -45,12 +45,16 @@ export async function openRegistry(
       registry: new LocalRegistry(store, logger, options.memory.tokenCacheBytes),
       location,
       serveBackups: () =>
-        openBackupSocket(store, location, logger.named("discovery/registry/sqlite/backup-socket")),
+        openBackupSocket(
+          store,
+          location,
+          logger.child({ caller: "discovery/registry/sqlite/backup-socket" }),
+        ),
     };
   }
   const { connectStore } = await import("./etcd/connect-store.ts");
   const { EtcdRegistry } = await import("./etcd/etcd-registry.ts");
-  const frontEnds = new FrontEnds(describeFrontEnd(options), logger.named("discovery/registry"));
+  const frontEnds = new FrontEnds(describeFrontEnd(options), logger.child({ caller: "discovery/registry" }));
   const registry = await EtcdRegistry.open({
     keyspace: await connectStore(etcd, logger),
     prefix: etcd.prefix,
@@ -71,8 +75,8 @@ export function restoreKeys({ etcd, data, access }: ServeOptions, logger: Logger
   for (const change of unpackServiceFiles(registry)) logger.warn(change);
   if (access.generatesAdminKey && !existsSync(access.adminKeyFile ?? ""))
     logger.warn(
+      { file: access.adminKeyFile },
       "the registry exists but its admin key does not, so a new key is generated; " +
         "to keep using an earlier key, put it in this file",
-      { file: access.adminKeyFile },
     );
 }

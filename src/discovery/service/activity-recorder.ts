@@ -2,9 +2,10 @@
  * Periodically adds this front end's new counts to the activity records in the registry. Requests only increment
  * counters in memory, and a front end whose counters have not changed writes nothing.
  */
+
+import type { Logger } from "pino";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import {
@@ -90,7 +91,7 @@ export class ActivityRecorder {
       if (this.#unsavedUptime === uptime) this.#unsavedUptime = undefined;
       for (const [name, hour] of this.#unsaved) await this.#saveHour(name, hour);
     }).catch((error: unknown) => {
-      if (!isOutage(error)) this.#logger.warn("could not store the activity in the registry", { error });
+      if (!isOutage(error)) this.#logger.warn({ error }, "could not store the activity in the registry");
     });
   }
 

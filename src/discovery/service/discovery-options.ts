@@ -1,5 +1,5 @@
 /** The settings of `createDiscovery`. */
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import type { Registry } from "../registry/registry.ts";
 import type { Token } from "../rules/cluster.ts";
 import type { Rules } from "../rules/rule-inputs.ts";

@@ -3,8 +3,9 @@
  * durable.
  */
 
+import type { Logger } from "pino";
 import { RefusedError } from "#lib/errors.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { truncate } from "#lib/truncate.ts";
 import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
@@ -74,7 +75,7 @@ export class EventLog {
   readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
 
   constructor(logger: Logger) {
-    this.#logger = logger.named("discovery/service/event-log");
+    this.#logger = logger.child({ caller: "discovery/service/event-log" });
   }
 
   write(
@@ -83,13 +84,16 @@ export class EventLog {
     caller?: Caller,
     fields?: LogFields,
   ): void {
-    this.#logger.info(event, {
-      token: subject && hashToken(subject.token),
-      label: subject?.label,
-      "key-name": caller?.keyName,
-      "remote-addr": caller?.from,
-      ...fields,
-    });
+    this.#logger.info(
+      {
+        token: subject && hashToken(subject.token),
+        label: subject?.label,
+        "key-name": caller?.keyName,
+        "remote-addr": caller?.from,
+        ...fields,
+      },
+      event,
+    );
   }
 
   logCreation(cluster: TokenCluster, caller: Caller | undefined): void {

@@ -2,10 +2,11 @@
  * Frees storage before tokens expire: by eviction when the registry is nearly full, and in bulk at an operator's request
  * (../rules/purge.ts). Both work a page at a time, so that requests are not delayed.
  */
+
+import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import {
   addPurgeCounts,
   type PurgeCount,
@@ -65,7 +66,7 @@ export class Evictor {
 
   constructor(options: EvictorOptions) {
     this.#options = options;
-    this.#logger = options.logger.named("discovery/service/evictor");
+    this.#logger = options.logger.child({ caller: "discovery/service/evictor" });
     if (options.isAutomatic) this.#scheduleCheck(CHECK_INTERVAL_MS);
   }
 
@@ -152,7 +153,7 @@ export class Evictor {
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "eviction", error);
       else if (!this.#stopping.signal.aborted && !isOutage(error))
-        this.#logger.warn("could not finish evicting tokens", { error });
+        this.#logger.warn({ error }, "could not finish evicting tokens");
     }
     if (performance.now() - this.#logged.at >= LOG_INTERVAL_MS) this.#logEvictions();
   }
@@ -163,8 +164,8 @@ export class Evictor {
     if (tokens + tombstones === 0) return;
     this.#logged = { ...this.evicted, at: performance.now() };
     this.#logger.warn(
-      "the registry is running out of storage, so tokens were evicted from the networks that use the most; see `quorate token networks`",
       { tokens, tombstones },
+      "the registry is running out of storage, so tokens were evicted from the networks that use the most; see `quorate token networks`",
     );
   }
 

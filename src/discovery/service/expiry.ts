@@ -4,9 +4,9 @@
  * zone's serial.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ExpiredTokens, Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
@@ -44,7 +44,7 @@ export class ExpiryCollector {
 
   constructor(options: CollectorOptions) {
     this.#options = options;
-    this.#logger = options.logger.named("discovery/service/expiry");
+    this.#logger = options.logger.child({ caller: "discovery/service/expiry" });
     if (options.intervalMs > 0) {
       this.#timer = setInterval(() => void this.collect(), options.intervalMs);
       this.#timer.unref();
@@ -108,9 +108,9 @@ export class ExpiryCollector {
     } catch (error) {
       if (!(error instanceof EnvironmentError)) logBug(this.#logger, "deletion of expired tokens", error);
       else if (!stopped.aborted && !isOutage(error))
-        this.#logger.warn("could not finish deleting expired tokens", { error });
+        this.#logger.warn({ error }, "could not finish deleting expired tokens");
     }
     const skipped = deleted > LOGGED_TOKENS_MAX ? deleted - LOGGED_TOKENS_MAX : undefined;
-    if (deleted + forgotten > 0) this.#logger.info("deleted expired tokens", { deleted, forgotten, skipped });
+    if (deleted + forgotten > 0) this.#logger.info({ deleted, forgotten, skipped }, "deleted expired tokens");
   }
 }

@@ -1,8 +1,9 @@
 /** Reads the registry with expiry applied. Every result is durable, and every read can throw an EnvironmentError. */
+
+import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
@@ -208,13 +209,13 @@ export function createTokenClock(
     const fields = { "difference-ms": differenceMs, "wait-ms": JUMP_SETTLES_MS };
     if (isDowntime)
       logger.info(
-        "tokens that expired during the downtime are kept for another hour, in case the clock is wrong",
         fields,
+        "tokens that expired during the downtime are kept for another hour, in case the clock is wrong",
       );
     else
       logger.warn(
-        "the system clock jumped; token expiry ignores the jump until the new time proves stable",
         fields,
+        "the system clock jumped; token expiry ignores the jump until the new time proves stable",
       );
   };
   return new ExpiryClock({ ...times, toleranceMs: TOLERANCE_MS, settlesMs: JUMP_SETTLES_MS, onJump });

@@ -1,7 +1,8 @@
 /** Logs why a request failed through no fault of its client. No such failure stops the service. */
+
+import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isOutage } from "../registry/store.ts";
 
@@ -18,7 +19,7 @@ export function logFailure(logger: Logger, request: string, error: unknown): voi
     logBug(logger, request, error);
     return;
   }
-  const log = logs.get(logger) ?? createThrottledLog((msg, fields) => logger.error(msg, fields));
+  const log = logs.get(logger) ?? createThrottledLog((fields, msg) => logger.error(fields, msg));
   logs.set(logger, log);
-  log("a request failed", { request, error, code: error.code });
+  log({ request, error, code: error.code }, "a request failed");
 }

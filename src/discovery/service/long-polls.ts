@@ -1,7 +1,7 @@
 /**
  * The open long polls. A poll ends when its event arrives, it times out, its token expires or its client disconnects.
  */
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";

@@ -1,7 +1,7 @@
 /** The dependencies and settings that the HTTP routes and the gRPC methods share. */
 
+import type { Logger } from "pino";
 import type { HostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls, RateLimit } from "../access/client-limits.ts";

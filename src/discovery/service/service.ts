@@ -4,10 +4,11 @@
  */
 
 import { customAlphabet } from "nanoid";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
@@ -107,7 +108,7 @@ export class Discovery extends LiveTokens {
     const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
     const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [], reservedNames } = options;
     const systemNow = options.now ?? Date.now;
-    const ownLogger = logger.named("discovery/service");
+    const ownLogger = logger.child({ caller: "discovery/service" });
     const clock = createTokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
     super(registry, { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, reservedNames, getDnsLabel }, clock);
     this.#mintToken = options.mintToken ?? (() => mintHex() as Token);
@@ -159,7 +160,7 @@ export class Discovery extends LiveTokens {
         await this.registry.saveTime(this.clock.read().trusted, this.systemNow()),
       );
     } catch (error) {
-      if (!isOutage(error)) this.#logger.warn("could not store the time in the registry", { error });
+      if (!isOutage(error)) this.#logger.warn({ error }, "could not store the time in the registry");
     }
   }
 
@@ -313,7 +314,7 @@ export class Discovery extends LiveTokens {
     }).catch((error: unknown) => {
       if (isOutage(error)) return;
       const fields = { token: hashToken(token), id, error };
-      this.#logger.warn("could not record whether a response was delivered", fields);
+      this.#logger.warn(fields, "could not record whether a response was delivered");
     });
   }
 

@@ -3,11 +3,12 @@
  * storage limit" in docs/internals/registry.md gives the reasons.
  */
 import { LRUCache } from "lru-cache";
+import type { Logger } from "pino";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
 import { NetworkSums, type Usage } from "../registry/usage.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
@@ -390,7 +391,7 @@ export function createLimitLog(logger: Logger = silentLogger): LimitLog {
     if (now - (limitedAt.get(key) ?? Number.NEGATIVE_INFINITY) >= QUIET_MS) {
       if (lines.getTokens(now) < 1) return;
       lines.take(now);
-      logger.warn("a network is being limited", { network, limit: `--${limit}`, "remote-addr": from });
+      logger.warn({ network, limit: `--${limit}`, "remote-addr": from }, "a network is being limited");
     }
     limitedAt.set(key, now);
   };

@@ -1,6 +1,6 @@
 /** The long polls or the v3 watches, indexed by the token that they wait on. */
 
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Token } from "../rules/cluster.ts";
 
@@ -21,7 +21,7 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
    */
   constructor(evict: (waiter: Waiter) => void, logger: Logger) {
     this.#evict = evict;
-    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
   }
 
   get size(): number {
@@ -33,10 +33,10 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     this.#byToken.set(waiter.token, onToken.add(waiter));
     this.#all.add(waiter);
     if (onToken.size <= PER_TOKEN_MAX) return;
-    this.#warn("too many long polls or watches; ending an old one for each new one", {
-      "remote-addr": from,
-      limit: PER_TOKEN_MAX,
-    });
+    this.#warn(
+      { "remote-addr": from, limit: PER_TOKEN_MAX },
+      "too many long polls or watches; ending an old one for each new one",
+    );
     const [oldest = waiter] = onToken;
     this.#evict(oldest);
   }

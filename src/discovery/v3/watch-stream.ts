@@ -3,9 +3,9 @@
  * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
+import type { Logger } from "pino";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
 import {

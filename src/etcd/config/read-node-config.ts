@@ -4,14 +4,15 @@
  */
 
 import { readFileSync } from "node:fs";
+import type { Logger } from "pino";
 import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
+import { LOG_THRESHOLDS } from "#lib/log/log-entry.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { FLAG_WARNINGS, MSG } from "#lib/log/log-messages.ts";
-import { LOG_THRESHOLDS, type Logger } from "#lib/log/logger.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { checkNoAgentFlags, checkNoAgentVariables, checkNotJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
@@ -82,7 +83,7 @@ export function readNodeConfig(
   }
   if (commandLine.has("log-format")) early.useFormat?.(flags.logFormat);
   const file = flags.configFile === "" ? (environment["ETCD_CONFIG_FILE"] ?? "") : flags.configFile;
-  const log = ({ level, msg, fields }: LogNote): void => early[level](msg, fields);
+  const log = ({ level, msg, fields }: LogNote): void => early[level](fields, msg);
   const resolveSettings = (given: GivenFlags): NodeSettings =>
     resolveNodeSettings(withQuorateVariables(given, environment, log));
 
@@ -90,9 +91,9 @@ export function readNodeConfig(
     const { given, fileOnly, notes } = readNodeFile(readFile(file));
     early.useFormat?.(resolveNodeSettings(given).logFormat);
     early.info(
+      { path: file },
       "loaded server configuration, other configuration command line flags and environment variables will be ignored " +
         "if provided",
-      { path: file },
     );
     checkNoAgentFlags(notes.map(({ fields }) => fields["key"]));
     for (const note of notes) log(note);
@@ -194,12 +195,12 @@ function reportUnsupported(given: GivenFlags, early: Logger): void {
         if (flag.note?.startsWith("deprecated")) early.warn(`--${name} is ${flag.note}`);
         break;
       case "noEffect":
-        early.warn(`--${name} has no effect: ${flag.note}`, { code: FLAG_WARNINGS.noEffect });
+        early.warn({ code: FLAG_WARNINGS.noEffect }, `--${name} has no effect: ${flag.note}`);
         break;
       case "defaultOnly":
         throw new RefusedError("not_supported", `--${name} is not supported: ${flag.note}`);
       case "obsolete":
-        early.warn("flag is no longer supported - ignoring", { "flag-name": name });
+        early.warn({ "flag-name": name }, "flag is no longer supported - ignoring");
         break;
     }
   }
@@ -214,10 +215,10 @@ function reportFormerNames({ clusterVersion }: NodeSettings, given: GivenFlags, 
   for (const name of given.keys()) {
     const successor = NODE_FLAGS[name]?.successor;
     if (successor !== undefined)
-      early.warn(`--${name} is deprecated since etcd 3.6: use ${successor}`, {
-        flag: name,
-        code: FLAG_WARNINGS.renamed,
-      });
+      early.warn(
+        { flag: name, code: FLAG_WARNINGS.renamed },
+        `--${name} is deprecated since etcd 3.6: use ${successor}`,
+      );
   }
 }
 
@@ -225,7 +226,7 @@ function reportIneffectiveGates({ features }: NodeSettings, early: Logger): void
   for (const name of FEATURES) {
     const { isOn = false, noEffect } = FEATURE_GATES[name];
     if (noEffect !== undefined && features[name] !== isOn)
-      early.warn(`feature gate ${name} has no effect: ${noEffect}`, { code: FLAG_WARNINGS.noEffect });
+      early.warn({ code: FLAG_WARNINGS.noEffect }, `feature gate ${name} has no effect: ${noEffect}`);
   }
 }
 
@@ -237,7 +238,7 @@ function buildNodeConfig(
 ): NodeConfig {
   const advertised = resolveAdvertisedUrls(settings, early, defaultHost);
   const dataDir = settings.dataDir === "" ? `${settings.name}.etcd` : settings.dataDir;
-  if (settings.dataDir === "") early.warn(MSG.defaultDataDir, { "data-dir": dataDir });
+  if (settings.dataDir === "") early.warn({ "data-dir": dataDir }, MSG.defaultDataDir);
   return {
     name: settings.name,
     dataDir,
@@ -332,10 +333,10 @@ function resolveAdvertisedUrls(
   const host = peersNeedHost || clientsNeedHost ? defaultHost() : undefined;
   if (host === undefined) {
     if (peersNeedHost || clientsNeedHost)
-      early.info("failed to detect default host", { error: "could not find default route" });
+      early.info({ error: "could not find default route" }, "failed to detect default host");
     return { peers, clients };
   }
-  early.info("detected default host for advertise", { host });
+  early.info({ host }, "detected default host for advertise");
   const toUrl = (listen: ListenUrl | undefined): string => `http://${joinHostPort(host, listen?.port ?? 0)}`;
   return {
     peers: peersNeedHost ? [toUrl(settings.listenPeerUrls[0])] : peers,

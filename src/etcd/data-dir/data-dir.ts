@@ -5,10 +5,10 @@
 
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import type { Logger } from "pino";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 export type DataDirKind = "empty" | "member" | "proxy";
 
@@ -29,7 +29,7 @@ const PERMISSIONS = 0o700;
 export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
   const names = listOrCreate(dataDir, logger);
   for (const filename of names.filter((name) => !KNOWN.has(name) && !name.startsWith("aside-")))
-    logger.warn("found invalid file under data directory", { filename, "data-dir": dataDir });
+    logger.warn({ filename, "data-dir": dataDir }, "found invalid file under data directory");
   const member = names.includes("member");
   const proxy = names.includes("proxy");
   if (member && proxy) {
@@ -38,7 +38,7 @@ export function openDataDir(dataDir: string, logger: Logger): DataDirKind {
     });
   }
   const kind = member ? "member" : proxy ? "proxy" : "empty";
-  if (kind !== "empty") logger.info(MSG.alreadyInitialized, { "data-dir": dataDir, "dir-type": kind });
+  if (kind !== "empty") logger.info({ "data-dir": dataDir, "dir-type": kind }, MSG.alreadyInitialized);
   return kind;
 }
 
@@ -70,11 +70,14 @@ function listOrCreate(dataDir: string, logger: Logger): readonly string[] {
     makeDirectory(dataDir, PERMISSIONS);
     const mode = statSync(dataDir).mode & 0o777;
     if (mode !== PERMISSIONS) {
-      logger.warn("check file permission", {
-        error:
-          `directory "${dataDir}" exist, but the permission is "${mode.toString(8)}". The recommended permission is ` +
-          `"${PERMISSIONS.toString(8)}" to prevent possible unprivileged access to the data`,
-      });
+      logger.warn(
+        {
+          error:
+            `directory "${dataDir}" exist, but the permission is "${mode.toString(8)}". The recommended permission is ` +
+            `"${PERMISSIONS.toString(8)}" to prevent possible unprivileged access to the data`,
+        },
+        "check file permission",
+      );
     }
     return readdirSync(dataDir);
   } catch (error) {

@@ -5,11 +5,11 @@
  */
 import { readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { Logger } from "pino";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { type FileCheck, TEMPORARY_PREFIX, writeFileDurably } from "#lib/files/write-file.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 
@@ -54,7 +54,7 @@ export class SnapshotFolder {
   constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
     this.#directory = directory;
     this.#metrics = metrics;
-    this.#logger = logger.named("etcd/snap/snapshot-folder");
+    this.#logger = logger.child({ caller: "etcd/snap/snapshot-folder" });
   }
 
   /**
@@ -159,9 +159,9 @@ export class SnapshotFolder {
       const path = join(this.#directory, name);
       try {
         await rm(path, { force: true });
-        this.#logger.info("purged", { path });
+        this.#logger.info({ path }, "purged");
       } catch (error) {
-        this.#logger.warn("failed to remove an old snapshot", { path, error });
+        this.#logger.warn({ path, error }, "failed to remove an old snapshot");
       }
     }
   }
@@ -184,11 +184,7 @@ export class SnapshotFolder {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw openError(path, error);
       const broken = `${path}.broken`;
-      this.#logger.warn("failed to read a snap file; moved it aside", {
-        path,
-        "broken-path": broken,
-        error,
-      });
+      this.#logger.warn({ path, "broken-path": broken, error }, "failed to read a snap file; moved it aside");
       await rename(path, broken);
       return undefined;
     }

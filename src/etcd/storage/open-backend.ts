@@ -6,12 +6,12 @@ import { existsSync, statSync } from "node:fs";
 import { rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nanoid } from "nanoid";
+import type { Logger } from "pino";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { type BboltDatabase } from "../bbolt/database.ts";
 import { readBbolt } from "../bbolt/reader.ts";
 import { readFileConsistentIndex } from "./consistent-index.ts";
@@ -165,30 +165,27 @@ async function adoptEtcdDatabase(
   index: number,
 ): Promise<SqliteBackend> {
   const { folder } = options;
-  const logger = options.logger.named("etcd/storage/open-backend");
+  const logger = options.logger.child({ caller: "etcd/storage/open-backend" });
   const path = join(folder, ETCD_DATABASE);
   if (own !== undefined && own.consistentIndex >= index) {
     const to = await moveAside(folder);
-    logger.warn("moved etcd's database aside because it has no newer data", {
-      path,
-      to,
-      "consistent-index": index,
-      "current-consistent-index": own.consistentIndex,
-    });
+    logger.warn(
+      { path, to, "consistent-index": index, "current-consistent-index": own.consistentIndex },
+      "moved etcd's database aside because it has no newer data",
+    );
     return own;
   }
-  logger.info("importing etcd's database", { path, "consistent-index": index });
+  logger.info({ path, "consistent-index": index }, "importing etcd's database");
   const start = performance.now();
   const imported = newTemporaryPath(folder);
   await readLocal(path, () => importBbolt(path, imported));
   const backend = await openNextGeneration(options, own, imported);
   await own?.close();
   const to = await moveAside(folder);
-  logger.info("imported etcd's database and renamed the original", {
-    path,
-    to,
-    took: `${Math.round(performance.now() - start)}ms`,
-  });
+  logger.info(
+    { path, to, took: `${Math.round(performance.now() - start)}ms` },
+    "imported etcd's database and renamed the original",
+  );
   return backend;
 }
 
@@ -225,10 +222,11 @@ async function advanceToSnapshot(
 ): Promise<SqliteBackend> {
   if (backend.consistentIndex >= snapshotIndex) return backend;
   logger
-    .named("etcd/storage/open-backend")
-    .warn("the snapshot has no v3 data; starting with an empty database", {
-      "snapshot-index": snapshotIndex,
-    });
+    .child({ caller: "etcd/storage/open-backend" })
+    .warn(
+      { "snapshot-index": snapshotIndex },
+      "the snapshot has no v3 data; starting with an empty database",
+    );
   backend.setConsistentIndex(snapshotIndex, 0);
   await backend.makeDurable();
   return backend;

@@ -5,10 +5,10 @@
  */
 import { rename, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { type HardState, isEmptyHardState } from "#raft/message.ts";
 import { BlockingSyncPolicy } from "./blocking-sync-policy.ts";
 import { RecordEncoder } from "./encoder.ts";
@@ -95,7 +95,7 @@ export class FileWal implements Wal {
 
   constructor(options: WalOptions, tail: WalTail) {
     this.#options = options;
-    this.#logger = options.logger.named("etcd/wal/file-wal");
+    this.#logger = options.logger.child({ caller: "etcd/wal/file-wal" });
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     this.#encoder = tail.encoder;
     this.#metadata = tail.metadata;
@@ -140,10 +140,10 @@ export class FileWal implements Wal {
         await unlink(path);
       } catch (error) {
         // A leftover segment only wastes disk space.
-        this.#logger.warn("failed to remove a WAL segment", { path, error });
+        this.#logger.warn({ path, error }, "failed to remove a WAL segment");
         return;
       }
-      this.#logger.info("purged", { path });
+      this.#logger.info({ path }, "purged");
     }
   }
 
@@ -266,7 +266,7 @@ export class FileWal implements Wal {
     const path = join(this.#options.directory, formatSegmentName(name));
     await rename(temporary, path);
     if (!this.#options.unsafeNoFsync) await syncDirectory(this.#options.directory);
-    this.#logger.info("created a new WAL segment", { path });
+    this.#logger.info({ path }, "created a new WAL segment");
   }
 
   async #measureSync(durable: Promise<void>): Promise<void> {
@@ -280,9 +280,9 @@ export class FileWal implements Wal {
     const seconds = (performance.now() - startedAt) / 1000;
     this.#options.onSync?.(seconds);
     if (seconds > SLOW_SYNC_SECONDS)
-      this.#logger.warn("slow fdatasync", {
-        took: `${seconds.toFixed(3)}s`,
-        "expected-duration": `${SLOW_SYNC_SECONDS}s`,
-      });
+      this.#logger.warn(
+        { took: `${seconds.toFixed(3)}s`, "expected-duration": `${SLOW_SYNC_SECONDS}s` },
+        "slow fdatasync",
+      );
   }
 }

@@ -138,17 +138,15 @@ export function readValidMarks(directory: string): SnapshotMark[] {
 /** Saves a copy of the torn segment for inspection. `SegmentFile.open` truncates the original. */
 async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): Promise<void> {
   const broken = `${path}.broken`;
-  const log = logger.named("etcd/wal/wal");
-  log.info("repairing", { path });
+  const log = logger.child({ caller: "etcd/wal/wal" });
+  log.info({ path }, "repairing");
   await copyFile(path, broken, constants.COPYFILE_FICLONE);
   syncPath(broken);
   await syncDirectory(dirname(path));
-  log.warn("repaired the log by discarding an incomplete, unacknowledged write", {
-    path,
-    "good-bytes": offset,
-    "file-bytes": size,
-    "broken-path": broken,
-  });
+  log.warn(
+    { path, "good-bytes": offset, "file-bytes": size, "broken-path": broken },
+    "repaired the log by discarding an incomplete, unacknowledged write",
+  );
 }
 
 /** Removes unfinished segments. */

@@ -5,9 +5,9 @@
  * that a client cannot lock others out by using up the budget.
  */
 import type { Socket } from "node:net";
+import type { Logger } from "pino";
 import { must } from "../assert.ts";
 import { unmapIpv4 } from "../host-port.ts";
-import type { Logger } from "../log/logger.ts";
 import { createThrottledLog } from "../log/throttled-log.ts";
 import { type Client, identifyClient } from "./client.ts";
 import { FairPool } from "./fair-pool.ts";
@@ -121,16 +121,15 @@ export class MemoryBudget {
   #isEvicting = false;
 
   constructor(limits: BudgetLimits, logger: Logger) {
-    const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    const warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
     this.#limits = limits;
     this.sizes = limits.sizes;
     this.room = new ResponseRoom(limits.roomBytes ?? limits.hardBytes / 2);
     this.onEvicted = (ip, bytes, limitBytes) =>
-      warn("closed the connection of a slow client to free memory", {
-        "remote-addr": ip,
-        "waiting-bytes": bytes,
-        "budget-bytes": limitBytes,
-      });
+      warn(
+        { "remote-addr": ip, "waiting-bytes": bytes, "budget-bytes": limitBytes },
+        "closed the connection of a slow client to free memory",
+      );
   }
 
   /** The total of all charges, with the debts as last measured. */

@@ -1,8 +1,9 @@
 /** Selects the format of one output from `--log-format`. */
 
 import { toPrintable } from "../terminal/printable.ts";
+import type { LineFormat } from "./log-entry.ts";
 import type { LogFormat } from "./log-format-flag.ts";
-import { formatConsoleLine, formatJsonLine, type LineFormat } from "./logger.ts";
+import { formatConsoleLine, formatJsonLine } from "./logger.ts";
 import { createPrettyFormat, type PrettyOptions } from "./pretty-line.ts";
 
 export function selectLineFormat(

@@ -2,13 +2,8 @@
 import { styleText } from "node:util";
 import { toPrintable } from "../terminal/printable.ts";
 import { truncate } from "../truncate.ts";
-import {
-  FIELD_LENGTH_MAX,
-  type LineFormat,
-  type LogFields,
-  type LogThreshold,
-  toJsonSafe,
-} from "./logger.ts";
+import type { LineFormat, LogFields, LogThreshold } from "./log-entry.ts";
+import { FIELD_LENGTH_MAX, toJsonSafe } from "./logger.ts";
 
 /** A line as a person reads it. `error` follows the text after a colon. `hint` and `stacktrace` go below it. */
 export interface Phrase {

@@ -1,5 +1,5 @@
 /** Limits log lines that clients can trigger at will to one a second. */
-import type { LogFields } from "./logger.ts";
+import type { LogFields } from "./log-entry.ts";
 
 const INTERVAL_MS = 1_000;
 

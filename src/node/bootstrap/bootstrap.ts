@@ -4,6 +4,7 @@
  * `server/etcdmain/etcd.go`.
  */
 
+import type { Logger } from "pino";
 import { buildInitialCluster, type InitialCluster } from "#client/registration/initial-cluster.ts";
 import { ClusterFullError, checkMemberName } from "#client/registration/rules.ts";
 import {
@@ -18,7 +19,6 @@ import { foundCluster } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
@@ -188,7 +188,7 @@ async function bootstrapByDiscovery(
     const isFounder = founderUrls.some((url) => peerUrls.includes(url));
     if (isFounder && !(error instanceof ClusterFullError)) throw error;
     removeRegistrationMark(config.dataDir);
-    logger.warn(MSG.proxyFallback, { "fallback-proxy": "proxy", error });
+    logger.warn({ "fallback-proxy": "proxy", error }, MSG.proxyFallback);
     await registerProxy(config, signal);
     return { type: "proxy", peerUrls: founderUrls };
   }

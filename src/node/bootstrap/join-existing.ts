@@ -3,11 +3,11 @@
  * `server/etcdserver/cluster_util.go`, `membership/cluster.go` (ValidateClusterAndAssignIDs).
  */
 
+import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { AddressResolver } from "#lib/resolver.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -64,7 +64,7 @@ async function fetchMembers(urls: readonly string[], { client, logger }: Existin
   const remote = await tryEachUrl(
     urls,
     (url) => client.fetchMembers(url, REQUEST_TIMEOUT_MS),
-    (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
+    (url, error) => logger.warn({ address: `${url}/members`, error }, "failed to get cluster response"),
   );
   if (remote !== undefined) return remote;
   throw new RefusedError(
@@ -162,11 +162,7 @@ async function fetchClusterVersion(
   logger: Logger,
 ): Promise<string> {
   const warn = (url: string, error: unknown): void =>
-    logger.warn(MSG.versionUnknown, {
-      "remote-member-id": formatId(id),
-      address: `${url}/version`,
-      error,
-    });
+    logger.warn({ "remote-member-id": formatId(id), address: `${url}/version`, error }, MSG.versionUnknown);
   return (
     (await tryEachUrl(peerUrls, (url) => client.fetchVersion(url, REQUEST_TIMEOUT_MS), warn))?.cluster ?? ""
   );

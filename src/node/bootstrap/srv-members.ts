@@ -9,13 +9,13 @@
 
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { resolveSrvCluster, type SrvRequest, type SrvTools } from "#client/srv.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { describeLookupFailure, getNameServerAdvice, resolveWithNameServers } from "#lib/resolver.ts";
 import { matchesHost } from "#wire/pki/certificate-names.ts";
 
@@ -42,13 +42,16 @@ export async function findSrvMembers(
 /** Few clusters are meant to have an even size, and DNS cannot say that a record is missing. */
 function warnIfEven({ members }: InitialCluster, domain: string, logger: Logger): void {
   if (members.size % 2 === 1) return;
-  logger.warn("the SRV records list an even number of members, so a record may be missing", {
-    domain,
-    size: members.size,
-    hint:
-      `${members.size} members tolerate no more failures than ${members.size - 1}, and members that see different ` +
-      "records cannot form one cluster; if a record is missing, publish it and start all members with empty data directories",
-  });
+  logger.warn(
+    {
+      domain,
+      size: members.size,
+      hint:
+        `${members.size} members tolerate no more failures than ${members.size - 1}, and members that see different ` +
+        "records cannot form one cluster; if a record is missing, publish it and start all members with empty data directories",
+    },
+    "the SRV records list an even number of members, so a record may be missing",
+  );
 }
 
 /** Returns whether the member's peer certificate, if it needs one, is valid for its address. */

@@ -1,7 +1,8 @@
 /** Starts and stops a member's timers. Most of the tasks run only on the leader. */
+
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { AutoCompaction } from "#etcd/config/v3-config.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type CompactionPlan, createCompactionPlan } from "../replica/auto-compaction.ts";
@@ -21,7 +22,7 @@ export class BackgroundTasks {
   constructor(engine: Engine, { corruptionCheck, downgrades }: Services, config: NodeConfig, logger: Logger) {
     const { memberId } = engine;
     const { autoCompaction: mode, corruptCheckMs, compactHashCheckMs, downgradeCheckMs } = config.v3;
-    const log = logger.named("node/member/background-tasks");
+    const log = logger.child({ caller: "node/member/background-tasks" });
     this.#engine = engine;
     void engine.ready.then(() => downgrades.warnIfEnabled());
     void speedUpFirstElection({
@@ -37,15 +38,15 @@ export class BackgroundTasks {
     this.#repeatOnLeader(downgradeCheckMs, () => downgrades.cancelIfComplete());
     this.#repeatOnLeader(compactHashCheckMs, () => corruptionCheck.compareCompactionHashes());
     if (corruptCheckMs > 0) {
-      log.info("enabled corruption checking", {
-        "local-member-id": formatId(memberId),
-        interval: `${corruptCheckMs / 1_000}s`,
-      });
+      log.info(
+        { "local-member-id": formatId(memberId), interval: `${corruptCheckMs / 1_000}s` },
+        "enabled corruption checking",
+      );
     }
     this.#repeatOnLeader(corruptCheckMs, () =>
       corruptionCheck
         .compareCurrentHashes()
-        .catch((error: unknown) => log.warn("failed to check hash KV", { error })),
+        .catch((error: unknown) => log.warn({ error }, "failed to check hash KV")),
     );
   }
 
@@ -82,7 +83,7 @@ class AutoCompactor {
     this.#engine = engine;
     this.#mode = mode;
     this.#plan = createCompactionPlan(mode, performance.now(), engine.machine.kv.revision);
-    this.#log = logger.named("node/member/background-tasks");
+    this.#log = logger.child({ caller: "node/member/background-tasks" });
     this.#timer = setInterval(() => void this.#run(), this.#plan.intervalMs);
   }
 
@@ -103,7 +104,7 @@ class AutoCompactor {
         ? { "compact-period": `${mode.periodMs / 1_000}s` }
         : { "revision-compaction-retention": mode.revisions };
     this.#isBusy = true;
-    this.#log.info(`starting auto ${mode.mode} compaction`, { revision, ...retention });
+    this.#log.info({ revision, ...retention }, `starting auto ${mode.mode} compaction`);
     try {
       await engine.propose("compaction", { revision, physical: false }).catch((error: unknown) => {
         // A client has already compacted that far.
@@ -111,15 +112,13 @@ class AutoCompactor {
       });
       this.#plan.recordCompaction(performance.now(), revision);
       const took = `${(performance.now() - startedAt).toFixed(3)}ms`;
-      this.#log.info(`completed auto ${mode.mode} compaction`, { revision, ...retention, took });
+      this.#log.info({ revision, ...retention, took }, `completed auto ${mode.mode} compaction`);
     } catch (error) {
       const retry = `${this.#plan.intervalMs / 1_000}s`;
-      this.#log.warn(`failed auto ${mode.mode} compaction`, {
-        revision,
-        ...retention,
-        "retry-interval": retry,
-        error,
-      });
+      this.#log.warn(
+        { revision, ...retention, "retry-interval": retry, error },
+        `failed auto ${mode.mode} compaction`,
+      );
     } finally {
       this.#isBusy = false;
     }

@@ -3,9 +3,9 @@
  * `server/etcdserver/corrupt.go`.
  */
 
+import type { Logger } from "pino";
 import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { formatId } from "#wire/proto/member-id.ts";
@@ -42,7 +42,7 @@ export class CorruptionCheck {
 
   constructor(options: CorruptionCheckOptions) {
     this.#options = options;
-    this.#log = options.logger.named("node/member/corruption-check");
+    this.#log = options.logger.child({ caller: "node/member/corruption-check" });
   }
 
   /**
@@ -52,10 +52,10 @@ export class CorruptionCheck {
    */
   async checkAtStart(members: readonly Member[]): Promise<void> {
     const self = formatId(this.#options.memberId);
-    this.#log.info("starting initial corruption check", {
-      "local-member-id": self,
-      timeout: `${this.#options.timeoutMs / 1_000}s`,
-    });
+    this.#log.info(
+      { "local-member-id": self, timeout: `${this.#options.timeoutMs / 1_000}s` },
+      "starting initial corruption check",
+    );
     const own = await this.#getOwnHash();
     let mismatches = 0;
     for (const { id, urls, remote } of await this.#fetchPeerHashes(own.revision, members)) {
@@ -69,22 +69,22 @@ export class CorruptionCheck {
         "remote-peer-endpoints": urls,
       };
       if (remote.type !== "hash") {
-        this.#log.warn(UNCOMPARED[remote.type], fields);
+        this.#log.warn(fields, UNCOMPARED[remote.type]);
         continue;
       }
       if (remote.hash === own.hash) continue;
       const isComparable = remote.compactRevision === own.compactRevision;
       if (isComparable) mismatches += 1;
       this.#log.warn(
-        isComparable
-          ? "found different hash values from remote peer"
-          : "found different compact revision values from remote peer",
         {
           ...fields,
           "remote-peer-revision": remote.revision,
           "remote-peer-compact-revision": remote.compactRevision,
           "remote-peer-hash": remote.hash,
         },
+        isComparable
+          ? "found different hash values from remote peer"
+          : "found different compact revision values from remote peer",
       );
     }
     if (mismatches > 0) {
@@ -97,7 +97,7 @@ export class CorruptionCheck {
         },
       );
     }
-    this.#log.info("initial corruption checking passed; no corruption", { "local-member-id": self });
+    this.#log.info({ "local-member-id": self }, "initial corruption checking passed; no corruption");
   }
 
   /** Compares the current hashes. Runs on the leader. @throws RpcError, EnvironmentError */
@@ -112,11 +112,10 @@ export class CorruptionCheck {
       second.revision === first.revision &&
       second.compactRevision === first.compactRevision
     ) {
-      this.#log.warn("found hash mismatch", {
-        "revision-1": first.revision,
-        "hash-1": first.hash,
-        "hash-2": second.hash,
-      });
+      this.#log.warn(
+        { "revision-1": first.revision, "hash-1": first.hash, "hash-2": second.hash },
+        "found hash mismatch",
+      );
       isCorrupt = true;
     }
     let checked = 0;
@@ -125,27 +124,30 @@ export class CorruptionCheck {
       checked += 1;
       const problem = describeInconsistency(remote, first, second);
       if (problem === undefined) continue;
-      this.#log.warn(problem, {
-        "leader-revision": second.revision,
-        "leader-compact-revision": second.compactRevision,
-        "leader-hash": first.hash,
-        "follower-revision": remote.revision,
-        "follower-compact-revision": remote.compactRevision,
-        "follower-hash": remote.hash,
-        "follower-peer-id": formatId(id),
-      });
+      this.#log.warn(
+        {
+          "leader-revision": second.revision,
+          "leader-compact-revision": second.compactRevision,
+          "leader-hash": first.hash,
+          "follower-revision": remote.revision,
+          "follower-compact-revision": remote.compactRevision,
+          "follower-hash": remote.hash,
+          "follower-peer-id": formatId(id),
+        },
+        problem,
+      );
       isCorrupt = true;
     }
     if (isCorrupt) this.#options.raiseAlarm();
-    this.#log.info("finished peer corruption check", { "number-of-peers-checked": checked });
+    this.#log.info({ "number-of-peers-checked": checked }, "finished peer corruption check");
   }
 
   /** Compares the hashes recorded at compactions. Runs on the leader. Never rejects. */
   async compareCompactionHashes(): Promise<void> {
-    this.#log.info("starting compact hash check", {
-      "local-member-id": formatId(this.#options.memberId),
-      timeout: `${this.#options.timeoutMs / 1_000}s`,
-    });
+    this.#log.info(
+      { "local-member-id": formatId(this.#options.memberId), timeout: `${this.#options.timeoutMs / 1_000}s` },
+      "starting compact hash check",
+    );
     const hashes = this.#options.hashes.compactionHashes
       .filter(({ revision }) => revision > this.#checkedRevision)
       .toReversed();
@@ -154,7 +156,7 @@ export class CorruptionCheck {
       checked += 1;
       if (await this.#compareCompactionHash(hash)) break;
     }
-    this.#log.info("finished compaction hash check", { "number-of-hashes-checked": checked });
+    this.#log.info({ "number-of-hashes-checked": checked }, "finished compaction hash check");
   }
 
   /** Compares one hash with those of the peers. Returns true if the result makes older hashes irrelevant. */
@@ -167,26 +169,29 @@ export class CorruptionCheck {
       if (remote?.type !== "hash" || remote.compactRevision !== hash.compactRevision) continue;
       if (remote.hash !== hash.hash) {
         this.#options.raiseAlarm();
-        this.#log.error("failed compaction hash check", {
-          revision,
-          "leader-compact-revision": hash.compactRevision,
-          "leader-hash": hash.hash,
-          "follower-compact-revision": remote.compactRevision,
-          "follower-hash": remote.hash,
-          "follower-peer-id": formatId(id),
-        });
+        this.#log.error(
+          {
+            revision,
+            "leader-compact-revision": hash.compactRevision,
+            "leader-hash": hash.hash,
+            "follower-compact-revision": remote.compactRevision,
+            "follower-hash": remote.hash,
+            "follower-peer-id": formatId(id),
+          },
+          "failed compaction hash check",
+        );
         return true;
       }
       equal += 1;
-      this.#log.info("successfully checked hash on follower", { revision, "peer-id": formatId(id) });
+      this.#log.info({ revision, "peer-id": formatId(id) }, "successfully checked hash on follower");
     }
     const fields = { "number-of-peers-checked": equal, "number-of-peers": peers.length, revision };
     if (equal === peers.length) {
-      this.#log.info("successfully checked hash on whole cluster", fields);
+      this.#log.info(fields, "successfully checked hash on whole cluster");
       this.#checkedRevision = Math.max(this.#checkedRevision, revision);
       return true;
     }
-    this.#log.warn("skipped revision in compaction hash check; was not able to check all peers", fields);
+    this.#log.warn(fields, "skipped revision in compaction hash check; was not able to check all peers");
     return false;
   }
 
@@ -217,12 +222,15 @@ export class CorruptionCheck {
       try {
         return await this.#options.fetchHash(url, revision);
       } catch (error) {
-        this.#log.warn("failed hash kv request", {
-          "local-member-id": formatId(this.#options.memberId),
-          "requested-revision": revision,
-          "remote-peer-endpoint": url,
-          error: describeNetworkFailure(error),
-        });
+        this.#log.warn(
+          {
+            "local-member-id": formatId(this.#options.memberId),
+            "requested-revision": revision,
+            "remote-peer-endpoint": url,
+            error: describeNetworkFailure(error),
+          },
+          "failed hash kv request",
+        );
       }
     }
     return undefined;

@@ -4,9 +4,9 @@
  * (monitorDowngrade); etcd 3.6 `server/etcdserver/version`.
  */
 
+import type { Logger } from "pino";
 import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd/cluster/version.ts";
 import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
 import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
@@ -22,7 +22,7 @@ export class Downgrades implements DowngradeOperations {
   constructor(engine: Engine, fetchVersions: FetchVersions, logger: Logger) {
     this.#engine = engine;
     this.#fetchVersions = fetchVersions;
-    this.#log = logger.named("node/member/downgrades");
+    this.#log = logger.child({ caller: "node/member/downgrades" });
   }
 
   get downgradeTarget(): string {
@@ -53,8 +53,8 @@ export class Downgrades implements DowngradeOperations {
     const { isEnabled, targetVersion } = this.#engine.replica.downgrade;
     if (!isEnabled || isVersionAtLeast(targetVersion, "3.5")) return;
     this.#log.warn(
-      "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
       { "target-cluster-version": targetVersion },
+      "a downgrade of the cluster is enabled: etcd 3.5 members cannot start until it is cancelled (Maintenance.Downgrade)",
     );
   }
 
@@ -66,10 +66,10 @@ export class Downgrades implements DowngradeOperations {
       const servers = [versions.forLeader, ...(await this.#fetchVersions(this.#engine.peers)).values()];
       if (servers.some((version = "") => toMajorMinor(version) !== toMajorMinor(downgrade.targetVersion)))
         return;
-      this.#log.info("the cluster has been downgraded", { "cluster-version": downgrade.targetVersion });
+      this.#log.info({ "cluster-version": downgrade.targetVersion }, "the cluster has been downgraded");
       await this.#cancel();
     } catch (error) {
-      this.#log.warn("failed to cancel downgrade", { error });
+      this.#log.warn({ error }, "failed to cancel downgrade");
     }
   }
 
@@ -91,7 +91,7 @@ export class Downgrades implements DowngradeOperations {
       this.#checkNoOldMembers();
       await this.#engine.propose("downgradeInfoSet", { enabled: true, ver: formatVersion(target) });
     } catch (error) {
-      this.#log.warn("reject downgrade request", { error });
+      this.#log.warn({ error }, "reject downgrade request");
       throw error;
     }
   }

@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import { versionTooLowError } from "#etcd/cluster/version.ts";
 import type { V3Config } from "#etcd/config/v3-config.ts";
 import type { Member } from "#etcd/members/member.ts";
@@ -17,8 +18,8 @@ import type { Wal } from "#etcd/wal/interfaces.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
@@ -117,8 +118,8 @@ export class Engine extends ReplicaView implements V3Node {
     this.electionTimeoutMs = options.electionMs;
     this.transport = options.transport;
     this.peerStats = options.peerStats;
-    this.#log = logger.named("node/member/engine");
-    this.#warnSlow = createThrottledLog((msg, fields) => this.#log.warn(msg, fields));
+    this.#log = logger.child({ caller: "node/member/engine" });
+    this.#warnSlow = createThrottledLog((fields, msg) => this.#log.warn(fields, msg));
     this.ready = this.#published.promise;
     this.ending = this.#ended.promise;
     this.database = new BackendMaintenance({
@@ -137,7 +138,7 @@ export class Engine extends ReplicaView implements V3Node {
       },
       onSaved: ({ index }, seconds) => {
         options.metrics.snapshotSynced(seconds);
-        this.#log.info("saved snapshot", { "snapshot-index": index });
+        this.#log.info({ "snapshot-index": index }, "saved snapshot");
         this.input((replica) => replica.onSnapshotSaved(index));
       },
       onFailed: (error) => this.#fail(error),
@@ -257,9 +258,10 @@ export class Engine extends ReplicaView implements V3Node {
   onRemoved(): void {
     if (!this.#isRunning || this.#isLeaving) return;
     this.#isLeaving = true;
-    this.#log.warn("the member has been permanently removed from the cluster", {
-      "local-member-id": formatId(this.memberId),
-    });
+    this.#log.warn(
+      { "local-member-id": formatId(this.memberId) },
+      "the member has been permanently removed from the cluster",
+    );
     setTimeout(() => this.#end({ type: "removed" }), REMOVAL_MS);
   }
 
@@ -276,7 +278,7 @@ export class Engine extends ReplicaView implements V3Node {
     try {
       await this.#disk.close();
     } catch (error) {
-      this.#log.error("failed to close the log", { error });
+      this.#log.error({ error }, "failed to close the log");
     }
     await this.database.close();
   }
@@ -311,10 +313,10 @@ export class Engine extends ReplicaView implements V3Node {
     const { warningApplyMs } = this.#options.v3;
     if (took < warningApplyMs) return;
     this.#options.metrics.slowApply();
-    this.#warnSlow("apply request took too long", {
-      took: `${took.toFixed(3)}ms`,
-      "expected-duration": `${warningApplyMs}ms`,
-    });
+    this.#warnSlow(
+      { took: `${took.toFixed(3)}ms`, "expected-duration": `${warningApplyMs}ms` },
+      "apply request took too long",
+    );
   }
 
   #tick(sinceLastMs: number): void {
@@ -323,8 +325,8 @@ export class Engine extends ReplicaView implements V3Node {
     if (exceeded > 0 && this.isLeader) {
       metrics.heartbeatSendFailed();
       this.#warnSlow(
-        "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
         { "heartbeat-interval": `${heartbeatMs}ms`, "exceeded-duration": `${exceeded.toFixed(3)}ms` },
+        "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
       );
     }
     this.input((replica) => replica.tick());
@@ -375,7 +377,7 @@ export class Engine extends ReplicaView implements V3Node {
         transport.removePeer(effect.id);
         break;
       case "resetPeers":
-        this.#log.info("applied snapshot", { "snapshot-index": effect.index });
+        this.#log.info({ "snapshot-index": effect.index }, "applied snapshot");
         transport.removeAllPeers();
         for (const { id, peerUrls } of effect.members) transport.addPeer(id, peerUrls);
         break;
@@ -383,7 +385,7 @@ export class Engine extends ReplicaView implements V3Node {
         this.#onLeaderChanged(effect);
         break;
       case "published":
-        this.#log.info(MSG.memberPublished, this.#ids);
+        this.#log.info(this.#ids, MSG.memberPublished);
         this.#published.resolve();
         break;
       case "fetchVersions":
@@ -425,11 +427,14 @@ export class Engine extends ReplicaView implements V3Node {
 
   #saveSnapshot({ snapshot }: Extract<Effect, { type: "saveSnapshot" }>): void {
     const { index, term } = snapshot;
-    this.#log.info("triggering snapshot", {
-      "local-member-id": formatId(this.memberId),
-      "local-member-snapshot-index": index,
-      "local-member-snapshot-term": term,
-    });
+    this.#log.info(
+      {
+        "local-member-id": formatId(this.memberId),
+        "local-member-snapshot-index": index,
+        "local-member-snapshot-term": term,
+      },
+      "triggering snapshot",
+    );
     this.#disk.saveSnapshot(snapshot, this.machine.backend.makeDurable());
   }
 
@@ -449,11 +454,11 @@ export class Engine extends ReplicaView implements V3Node {
 
   #onLeaderChanged({ leader, term, isSelf }: Extract<Effect, { type: "leader" }>): void {
     const { metrics, peerStats } = this.#options;
-    if (leader === NONE) this.#log.info(MSG.leaderLost, { term });
+    if (leader === NONE) this.#log.info({ term }, MSG.leaderLost);
     else {
       metrics.leaderChanged();
       const who = { "leader-id": formatId(leader), "leader-name": this.replica.cluster.member(leader)?.name };
-      this.#log.info(MSG.leaderElected, { ...who, "is-local": isSelf, term });
+      this.#log.info({ ...who, "is-local": isSelf, term }, MSG.leaderElected);
     }
     if (isSelf) peerStats.onBecameLeader(Date.now());
     const leaderChange = this.#leaderChange;
@@ -468,8 +473,8 @@ export class Engine extends ReplicaView implements V3Node {
 
   #onVersionChanged({ from, to }: Extract<Effect, { type: "clusterVersion" }>): void {
     if (from === undefined)
-      this.#log.info(MSG.initialClusterVersion, { ...this.#ids, "cluster-version": to });
-    else this.#log.info("updated cluster version", { ...this.#ids, from, to });
+      this.#log.info({ ...this.#ids, "cluster-version": to }, MSG.initialClusterVersion);
+    else this.#log.info({ ...this.#ids, from, to }, "updated cluster version");
   }
 
   get #ids(): LogFields {

@@ -1,8 +1,8 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 
+import type { Logger } from "pino";
 import type { Member } from "#etcd/members/member.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { getVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
@@ -28,7 +28,7 @@ async function fetchVersion(
     try {
       return (await getVersion(url, { ...connection, timeoutMs: VERSION_TIMEOUT_MS })).server;
     } catch (error) {
-      logger.warn(MSG.versionUnknown, { "remote-member-id": formatId(id), url, error });
+      logger.warn({ "remote-member-id": formatId(id), url, error }, MSG.versionUnknown);
     }
   }
   return undefined;

@@ -1,8 +1,8 @@
 /** Transfers leadership. Source: etcd `server/etcdserver/server.go` (MoveLeader, TransferLeadership). */
 
 import { once } from "node:events";
+import type { Logger } from "pino";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -29,14 +29,14 @@ export class LeadershipTransfer implements LeadershipOperations {
       "current-leader-member-id": self,
       "transferee-member-id": formatId(to),
     };
-    this.#log.info(MSG.transferStarting, fields);
+    this.#log.info(fields, MSG.transferStarting);
     engine.input((replica) => replica.transferLeadership(to));
     while (engine.leader !== to) {
       if (signal.aborted) throw RPC_ERRORS.leaderTransferTimeout;
       if (!engine.isUp) throw RPC_ERRORS.stopped;
       await once(engine.leaderChangeSignal, "abort", { signal }).catch(() => undefined);
     }
-    this.#log.info(MSG.transferFinished, fields);
+    this.#log.info(fields, MSG.transferFinished);
   }
 
   /**
@@ -57,7 +57,7 @@ export class LeadershipTransfer implements LeadershipOperations {
       return;
     }
     const fields = { "local-member-id": formatId(engine.memberId), "transferee-member-id": formatId(to) };
-    this.#log.info(MSG.transferStarting, fields);
+    this.#log.info(fields, MSG.transferStarting);
     engine.input((replica) => replica.transferLeadership(to));
     const deadline = performance.now() + engine.electionTimeoutMs;
     // Keep running while there is no leader: the candidate may need this member's vote.
@@ -65,11 +65,11 @@ export class LeadershipTransfer implements LeadershipOperations {
       if (!engine.isUp) return;
       const left = deadline - performance.now();
       if (left <= 0) {
-        this.#log.warn("leadership transfer failed: the other members will elect a leader", fields);
+        this.#log.warn(fields, "leadership transfer failed: the other members will elect a leader");
         return;
       }
       await engine.waitForLeaderChange(left);
     }
-    this.#log.info(MSG.transferFinished, fields);
+    this.#log.info(fields, MSG.transferFinished);
   }
 }

@@ -4,10 +4,10 @@
  */
 import { once } from "node:events";
 import { BlockList, createServer, isIPv6 } from "node:net";
+import type { Logger } from "pino";
 import { hasHostName } from "#etcd/config/node-checks.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { type AddressResolver, describeLookupFailure, systemResolver } from "#lib/resolver.ts";
 
 /** DNS filters answer with these for a blocked name. The list also matches other spellings, such as `::ffff:0.0.0.0`. */
@@ -35,8 +35,8 @@ export async function resolveListenUrls(
     // Debian's /etc/hosts maps the machine's own name to 127.0.1.1.
     if (addresses.every((address) => LOOPBACK.test(address)))
       logger.warn(
-        `${flag} ${url.text} resolves only to loopback (${addresses.join(", ")}), so other machines cannot connect`,
         { hint: "if they need to, correct /etc/hosts or listen on an IP address" },
+        `${flag} ${url.text} resolves only to loopback (${addresses.join(", ")}), so other machines cannot connect`,
       );
     const samePort = resolved.filter(({ scheme, port }) => scheme === url.scheme && port === url.port);
     const missing = addresses.filter((address) => samePort.every(({ host }) => host !== address));

@@ -5,11 +5,12 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { TlsSide } from "#wire/pki/tls.ts";
 import { divideConnectionLimit, warnIfConnectionLimitLow } from "#wire/server/connection-limit.ts";
@@ -218,13 +219,13 @@ function buildCommonOptions(
   logger: Logger,
   limits?: Partial<ListenerLimits>,
 ) {
-  const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+  const warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
   const connectionsMax = divideConnectionLimit()[side === "peer" ? "side" : "main"];
   return {
     connections: CONNECTIONS[side],
     reusePort: config.socketReusePort,
     limits: { ...CLIENT_LIMITS, connectionsMax, ...limits },
-    onRejected: (fields: LogFields) => warn(REJECTED[side], fields),
+    onRejected: (fields: LogFields) => warn(fields, REJECTED[side]),
     logger,
   };
 }
@@ -274,14 +275,14 @@ export function warnAboutIgnoredTls(
     const field = { [`${which}-url`]: url.text };
     if (given.certificate) {
       logger.warn(
-        `scheme is ${scheme} while key and cert files are present; ignoring key and cert files`,
         field,
+        `scheme is ${scheme} while key and cert files are present; ignoring key and cert files`,
       );
     }
     if (given.clientCertAuth) {
       logger.warn(
-        `scheme is ${scheme} while ${flag} is enabled; ignoring client cert auth for this URL`,
         field,
+        `scheme is ${scheme} while ${flag} is enabled; ignoring client cert auth for this URL`,
       );
     }
   }

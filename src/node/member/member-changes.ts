@@ -3,6 +3,7 @@
  * `server/etcdserver/server.go` (AddMember, RemoveMember, UpdateMember, PromoteMember).
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import {
   type ClusterHealth,
   checkAdd,
@@ -15,7 +16,6 @@ import { createAddedMember } from "#etcd/members/founding.ts";
 import type { Member } from "#etcd/members/member.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
@@ -57,8 +57,8 @@ export class MemberChanges implements ClusterOperations {
     });
     if (lacksQuorum(this.#engine.members.filter((each) => !each.isLearner))) {
       this.#options.logger.warn(
-        "the cluster has no quorum until the new member starts; if it cannot start, restart this member once with --force-new-cluster",
         { "added-peer-peer-urls": member.peerUrls },
+        "the cluster has no quorum until the new member starts; if it cannot start, restart this member once with --force-new-cluster",
       );
     }
     return member;

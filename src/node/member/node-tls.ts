@@ -3,9 +3,9 @@
  * Source: etcd `server/embed/config.go` (`ClientSelfCert`, `PeerSelfCert`, `updateCipherSuites`).
  */
 import { join } from "node:path";
+import type { Logger } from "pino";
 import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
@@ -121,8 +121,8 @@ async function buildAutoTlsFlags(
 ): Promise<TlsFlags> {
   if (given.clientCertAuth || given.trustedCaFile !== "" || given.crlFile !== "") {
     logger.warn(
-      `${which} auto TLS does not verify client certificates; use certificate files to authenticate clients`,
       { folder },
+      `${which} auto TLS does not verify client certificates; use certificate files to authenticate clients`,
     );
   }
   const urls =

@@ -1,8 +1,8 @@
 /** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import type { Member } from "#etcd/members/member.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
@@ -51,7 +51,7 @@ export class Services {
 
   constructor(engine: Engine, { config, peerTls, metrics, logger }: ServicesOptions) {
     const { memberId, clusterId, database } = engine;
-    const log = logger.named("node/member/services");
+    const log = logger.child({ caller: "node/member/services" });
     const http = {
       tls: peerTls,
       timeoutMs: engine.requestTimeoutMs,
@@ -119,7 +119,7 @@ export class Services {
 function raiseCorruptAlarm(engine: Engine, log: Logger): void {
   const alarm = { action: AlarmAction.activate, memberId: 0n, alarm: AlarmType.corrupt };
   engine.propose("alarm", alarm).catch((error: unknown) => {
-    log.error("failed to raise the CORRUPT alarm", { error });
+    log.error({ error }, "failed to raise the CORRUPT alarm");
   });
 }
 

@@ -2,11 +2,11 @@
 import { randomInt } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import type { Registry } from "@prometheus-io/client";
+import type { Logger } from "pino";
 import { readMembers } from "#etcd/cluster/member-buckets.ts";
 import { getHeaderVersion, getVersionRange } from "#etcd/cluster/presented-version.ts";
 import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import { checkReceived } from "#etcd/storage/transfer/check-received.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { RaftLogger } from "#raft/raft-logger.ts";
 import type { V2Node } from "../api/v2/v2-node.ts";
 import type { V3Operations } from "../api/v3/v3-node.ts";
@@ -129,7 +129,7 @@ function assembleEngine(options: NodeStartOptions, data: MemberData): Engine {
     peerStats,
     fetchVersions: createVersionFetcher(
       { tls: peerTls, pool: transport.pool },
-      logger.named("node/member/fetch-versions"),
+      logger.child({ caller: "node/member/fetch-versions" }),
     ),
     installDatabase: (index) => data.databases.install(index),
     v3: config.v3,
@@ -189,7 +189,7 @@ const CONFIRMED_TWICE = /^entry at index \d+ missing from unstable log; ignoring
 
 /** Adapts the node's logger to the Raft core. */
 export function createRaftLogger(logger: Logger): RaftLogger {
-  const lines = logger.named("raft");
+  const lines = logger.child({ caller: "raft" });
   return {
     debug: (text) => lines.debug(text()),
     info: (text) => {

@@ -2,7 +2,9 @@
  * A log for a state that a peer can change arbitrarily often. The first line is written at once. After that, only the
  * latest line is written, once a second, so the log always ends with the current state.
  */
-import type { LogFields, Logger } from "#lib/log/logger.ts";
+
+import type { Logger } from "pino";
+import type { LogFields } from "#lib/log/log-entry.ts";
 
 const INTERVAL_MS = 1_000;
 
@@ -24,7 +26,7 @@ export function createDebouncedLog(logger: Logger): DebouncedLog {
     timer.unref();
   };
   return (level, msg, fields) => {
-    const write = (): void => logger[level](msg, fields);
+    const write = (): void => logger[level](fields, msg);
     if (timer !== undefined) {
       last = write;
       return;

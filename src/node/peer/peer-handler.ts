@@ -114,7 +114,7 @@ async function promote(
     return;
   }
   const reason = result.type === "failed" ? result.message : result.type;
-  options.logger.warn("failed to promote a member", { "member-id": formatId(id), error: reason });
+  options.logger.warn({ "member-id": formatId(id), error: reason }, "failed to promote a member");
   if (result.type === "failed") {
     sendBody(response, JSON_TYPE, '{"message":"Internal Server Error"}', headers, 500);
     return;

@@ -3,8 +3,8 @@
  * `rafthttp/peer_status.go`).
  */
 
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { type LogFields } from "#lib/log/logger.ts";
 import { type DialTarget } from "#wire/client/dial-target.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type PeerCounters } from "./counters.ts";
@@ -53,7 +53,7 @@ export class PeerLink {
   deactivate(action: string, source: string, reason: string): void {
     const error = `failed to ${action} ${formatId(this.id)} on ${source} (${reason})`;
     if (this.#since === undefined) {
-      this.context.logger.debug("peer deactivated again", { "peer-id": formatId(this.id), error });
+      this.context.logger.debug({ "peer-id": formatId(this.id), error }, "peer deactivated again");
       return;
     }
     this.stop();

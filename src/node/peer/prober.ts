@@ -84,11 +84,14 @@ export class Prober {
     const now = performance.now();
     if (now - this.#loggedAt[kind] < LOG_INTERVAL_MS) return;
     this.#loggedAt[kind] = now;
-    this.#link.context.logger.warn(msg, {
-      "round-tripper-name": "ROUND_TRIPPER_RAFT_MESSAGE",
-      "remote-peer-id": formatId(this.#link.id),
-      rtt: this.#smoothedMs === undefined ? "unknown" : `${this.#smoothedMs.toFixed(3)}ms`,
-      ...fields,
-    });
+    this.#link.context.logger.warn(
+      {
+        "round-tripper-name": "ROUND_TRIPPER_RAFT_MESSAGE",
+        "remote-peer-id": formatId(this.#link.id),
+        rtt: this.#smoothedMs === undefined ? "unknown" : `${this.#smoothedMs.toFixed(3)}ms`,
+        ...fields,
+      },
+      msg,
+    );
   }
 }

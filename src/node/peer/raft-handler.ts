@@ -51,7 +51,7 @@ export class RaftHandler {
     this.#snapshots = new SnapshotReceiver(context);
     this.#budget = new ByteBudget(POSTS_MAX * context.messageBytesMax);
     this.#clusterId = formatId(context.clusterId);
-    this.#warn = createThrottledLog((msg, fields) => context.logger.warn(msg, fields));
+    this.#warn = createThrottledLog((fields, msg) => context.logger.warn(fields, msg));
   }
 
   /** Serves a request under `/raft`. Returns false, without responding, for any other path. */
@@ -121,20 +121,20 @@ export class RaftHandler {
     }
     const about = { "local-member-id": formatId(this.#context.id), "remote-peer-id-from": formatId(from) };
     if (this.#context.sink.isRemoved(from)) {
-      this.#warn("rejected stream from remote peer because it was removed", about);
+      this.#warn(about, "rejected stream from remote peer because it was removed");
       sendError(response, 410, "removed member");
       return;
     }
     if (!this.#directory.isPeer(from)) {
       // The sender may have joined in a log entry that this member has not applied yet.
       this.#recordSender(from, request);
-      this.#warn(MSG.peerUnknown, { ...about, "cluster-id": this.#clusterId });
+      this.#warn({ ...about, "cluster-id": this.#clusterId }, MSG.peerUnknown);
       sendError(response, 404, "error sender not found");
       return;
     }
     const to = getRequestHeader(request, "x-raft-to");
     if (to !== formatId(this.#context.id)) {
-      this.#warn("ignored streaming request; ID mismatch", { ...about, "remote-peer-id-header": to });
+      this.#warn({ ...about, "remote-peer-id-header": to }, "ignored streaming request; ID mismatch");
       sendError(response, 412, "to field mismatch");
       return;
     }
@@ -165,13 +165,13 @@ export class RaftHandler {
       "remote-peer-server-minimum-cluster-version": minimum,
     };
     if (!isCompatible(server, minimum)) {
-      this.#warn("failed to check version compatibility", about);
+      this.#warn(about, "failed to check version compatibility");
       sendError(response, 412, "incompatible version");
       return false;
     }
     const clusterId = getRequestHeader(request, "x-etcd-cluster-id");
     if (clusterId !== this.#clusterId) {
-      this.#warn("request cluster ID mismatch", { ...about, "remote-peer-cluster-id": clusterId });
+      this.#warn({ ...about, "remote-peer-cluster-id": clusterId }, "request cluster ID mismatch");
       sendError(response, 412, "cluster ID mismatch");
       return false;
     }
@@ -192,7 +192,7 @@ export class RaftHandler {
     error: string,
   ): void {
     const from = getRequestHeader(request, "x-server-from");
-    this.#warn(`rejected a message from a peer: ${text}`, { "remote-peer-id": from, error });
+    this.#warn({ "remote-peer-id": from, error }, `rejected a message from a peer: ${text}`);
     sendError(response, status, text, { close: true });
   }
 }

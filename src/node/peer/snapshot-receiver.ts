@@ -100,7 +100,7 @@ export class SnapshotReceiver {
       "incoming-snapshot-index": snapshot.index,
       format,
     };
-    logger.info("receiving database snapshot", about);
+    logger.info(about, "receiving database snapshot");
     counters.snapshotReceiveInflights += 1;
     const bytesMax = this.#databaseBytesMax;
     let bytes = 0;
@@ -120,7 +120,7 @@ export class SnapshotReceiver {
     } catch (error) {
       const reason = describeNetworkFailure(error);
       counters.snapshotReceiveFailures += 1;
-      logger.warn("failed to save incoming database snapshot", { ...about, error: reason });
+      logger.warn({ ...about, error: reason }, "failed to save incoming database snapshot");
       return { status: 500, text: `failed to save KV snapshot (${reason})` };
     } finally {
       counters.snapshotReceiveInflights -= 1;
@@ -129,7 +129,7 @@ export class SnapshotReceiver {
     sink.deliver(message);
     counters.snapshotReceiveSuccess += 1;
     counters.snapshotReceiveSeconds.add((performance.now() - startedAt) / 1_000);
-    logger.info("received and saved database snapshot", { ...about, "incoming-snapshot-size-bytes": bytes });
+    logger.info({ ...about, "incoming-snapshot-size-bytes": bytes }, "received and saved database snapshot");
     return { status: 204, text: "" };
   }
 }

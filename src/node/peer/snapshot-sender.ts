@@ -68,7 +68,7 @@ export class SnapshotSender {
       "remote-peer-id": formatId(target.id),
     };
     if (this.#sending.size >= IN_FLIGHT_MAX) {
-      logger.warn("too many snapshots are being sent; delaying this snapshot", about);
+      logger.warn(about, "too many snapshots are being sent; delaying this snapshot");
       queueMicrotask(() => sink.reportSnapshot(target.id, "failed"));
       return;
     }
@@ -77,7 +77,7 @@ export class SnapshotSender {
     this.#sending.set(controller, target.id);
     counters.snapshotSendInflights += 1;
     const startedAt = performance.now();
-    logger.info("sending database snapshot", about);
+    logger.info(about, "sending database snapshot");
     const transfer: Transfer = { url, signal: controller.signal, format: "bbolt" };
     let failure: string | undefined;
     try {
@@ -86,14 +86,14 @@ export class SnapshotSender {
       counters.sentBytes += bytes;
       counters.snapshotSendSuccess += 1;
       counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
-      logger.info("sent database snapshot", { ...about, bytes, format: transfer.format });
+      logger.info({ ...about, bytes, format: transfer.format }, "sent database snapshot");
       if (!this.#isClosed) this.#startGracePeriod(bytes);
     } catch (error) {
       failure = describeNetworkFailure(error);
       if (transfer.format === "sqlite") this.#needsBbolt.add(target);
       counters.sentFailures += 1;
       counters.snapshotSendFailures += 1;
-      logger.warn("failed to send database snapshot", { ...about, format: transfer.format, error: failure });
+      logger.warn({ ...about, format: transfer.format, error: failure }, "failed to send database snapshot");
     } finally {
       this.#sending.delete(controller);
       counters.snapshotSendInflights -= 1;

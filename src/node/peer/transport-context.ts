@@ -1,8 +1,9 @@
 /** The identity, settings and checks that all parts of the transport share. */
 
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { Logger } from "pino";
 import { readBody } from "#lib/bytes/body-buffer.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
@@ -52,13 +53,13 @@ export class TransportContext {
     this.version = options.version ?? ETCD_VERSION;
     this.sink = options.sink;
     this.stats = options.stats;
-    this.logger = options.logger.named("node/peer");
+    this.logger = options.logger.child({ caller: "node/peer" });
     this.tls = options.tls;
     this.dialTimeoutMs = options.dialTimeoutMs;
     this.readTimeoutMs = options.readTimeoutMs ?? IO_TIMEOUT_MS;
     this.writeTimeoutMs = options.writeTimeoutMs ?? IO_TIMEOUT_MS;
     this.messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
-    this.#warnIgnored = createThrottledLog((msg, fields) => this.logger.warn(msg, fields));
+    this.#warnIgnored = createThrottledLog((fields, msg) => this.logger.warn(fields, msg));
     this.#advertised = options.peerUrls;
     this.#headers = {
       "X-Server-From": formatId(this.id),
@@ -107,13 +108,16 @@ export class TransportContext {
     if (status !== 412) throw new Error(`unexpected http status ${status} (${text})`);
     if (text !== "incompatible version" && text !== "cluster ID mismatch")
       throw new Error(`unhandled error ${JSON.stringify(text)} when precondition failed`);
-    this.#warnIgnored(`request sent was ignored by remote peer due to ${text}`, {
-      "local-member-id": formatId(this.id),
-      "local-member-cluster-id": formatId(this.clusterId),
-      "local-member-version": this.version,
-      "remote-peer-id": formatId(peerId),
-      "remote-peer-cluster-id": response.headers["x-etcd-cluster-id"],
-    });
+    this.#warnIgnored(
+      {
+        "local-member-id": formatId(this.id),
+        "local-member-cluster-id": formatId(this.clusterId),
+        "local-member-version": this.version,
+        "remote-peer-id": formatId(peerId),
+        "remote-peer-cluster-id": response.headers["x-etcd-cluster-id"],
+      },
+      `request sent was ignored by remote peer due to ${text}`,
+    );
     throw new Error(text);
   }
 
@@ -122,11 +126,10 @@ export class TransportContext {
     const rejection = m.type === MessageType.snap ? "misplaced snapshot" : this.checkMessage(m);
     if (rejection !== undefined) {
       this.stats.getCounters(m.from).receivedFailures += 1;
-      this.logger.debug("rejected a message from a peer", {
-        from: formatId(m.from),
-        type: m.type,
-        rejection,
-      });
+      this.logger.debug(
+        { from: formatId(m.from), type: m.type, rejection },
+        "rejected a message from a peer",
+      );
       return rejection;
     }
     if (m.type === MessageType.app) this.stats.recordReceivedAppend(m.from, messageSize(m), Date.now());

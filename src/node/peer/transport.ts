@@ -190,12 +190,12 @@ export class PeerTransport implements PeerDirectory {
   #drop(m: Message): void {
     this.#context.stats.getCounters(m.to).sentFailures += 1;
     this.#context.logger.debug(
-      "dropped internal Raft message since sending buffer is full (overloaded network)",
       {
         "message-type": m.type,
         "local-member-id": formatId(this.#context.id),
         "remote-peer-id": formatId(m.to),
       },
+      "dropped internal Raft message since sending buffer is full (overloaded network)",
     );
     if (this.#unreachable.size === 0) {
       queueMicrotask(() => {
@@ -212,19 +212,22 @@ export class PeerTransport implements PeerDirectory {
     const urls = peerUrls.toSorted().map(parseDialTarget);
     const usable = urls.filter((url) => url !== undefined);
     if (usable.length < urls.length || urls.length === 0) {
-      this.#context.logger.warn("ignored invalid peer URLs", {
-        "remote-peer-id": formatId(id),
-        "remote-peer-urls": peerUrls,
-      });
+      this.#context.logger.warn(
+        { "remote-peer-id": formatId(id), "remote-peer-urls": peerUrls },
+        "ignored invalid peer URLs",
+      );
     }
     return usable;
   }
 
   #log(msg: string, id: bigint, peerUrls: readonly string[]): void {
-    this.#context.logger.info(msg, {
-      "local-member-id": formatId(this.#context.id),
-      "remote-peer-id": formatId(id),
-      "remote-peer-urls": peerUrls,
-    });
+    this.#context.logger.info(
+      {
+        "local-member-id": formatId(this.#context.id),
+        "remote-peer-id": formatId(id),
+        "remote-peer-urls": peerUrls,
+      },
+      msg,
+    );
   }
 }

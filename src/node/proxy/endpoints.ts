@@ -1,7 +1,7 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 
+import type { Logger } from "pino";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
 
@@ -60,7 +60,7 @@ export class Endpoints {
     const available = this.available();
     if (available.length > 0 && !this.#hasFound) {
       this.#hasFound = true;
-      logger.info(MSG.endpointsFound, { endpoints: available.map(({ url }) => url.text) });
+      logger.info({ endpoints: available.map(({ url }) => url.text) }, MSG.endpointsFound);
     }
     const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
     this.#timer = setTimeout(
@@ -76,7 +76,7 @@ export class Endpoints {
     if (found === undefined || this.#closed) return;
     const urls = found.flatMap((text) => {
       const url = parseDialTarget(text);
-      if (url === undefined) logger.info("upstream URL invalid", { url: text });
+      if (url === undefined) logger.info({ url: text }, "upstream URL invalid");
       return url ?? [];
     });
     for (const endpoint of this.#all) endpoint.close();
@@ -104,10 +104,10 @@ class WatchedEndpoint {
     if (!this.isAvailable || this.#closed) return;
     this.isAvailable = false;
     const endpoint = this.url.text;
-    this.#logger.info("marked endpoint unavailable", { endpoint });
+    this.#logger.info({ endpoint }, "marked endpoint unavailable");
     this.#timer = setTimeout(() => {
       this.isAvailable = true;
-      this.#logger.info("marked endpoint available, to retest connectivity", { endpoint });
+      this.#logger.info({ endpoint }, "marked endpoint available, to retest connectivity");
     }, clampTimerMs(this.#failureWaitMs));
   }
 

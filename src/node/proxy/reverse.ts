@@ -5,10 +5,10 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Logger } from "pino";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#wire/client/dial-target.ts";
 import { forgetHead } from "#wire/server/held-request.ts";
@@ -42,7 +42,7 @@ export type Forward = (
 
 export function createForward(options: ReverseOptions): Forward {
   const { endpoints, metrics, logger } = options;
-  const info = createThrottledLog((msg, fields) => logger.info(msg, fields));
+  const info = createThrottledLog((fields, msg) => logger.info(fields, msg));
 
   /**
    * Tries each endpoint in turn. Returns the first response, whatever its status, or undefined if all members fail or
@@ -60,7 +60,7 @@ export function createForward(options: ReverseOptions): Forward {
       } catch (error) {
         if (signal.aborted) return undefined;
         metrics.countDropped(outbound.method, "failed_sending_request");
-        info("failed to direct request", { url: endpoint.url.text, error });
+        info({ url: endpoint.url.text, error }, "failed to direct request");
         endpoint.fail();
       }
     }
@@ -93,11 +93,11 @@ export function createForward(options: ReverseOptions): Forward {
       return relayResponse(response, outgoing, extra);
     }
     if (signal.aborted) {
-      info("client closed request prematurely", { "remote-addr": remote });
+      info({ "remote-addr": remote }, "client closed request prematurely");
     } else {
       const message = describeNoResponse(available);
       metrics.countDropped(method, available.length === 0 ? "zero_endpoints" : "failed_getting_response");
-      info(message);
+      info({}, message);
       sendResponse(outgoing, proxyError(available.length === 0 ? 503 : 502, message), extra);
     }
   };

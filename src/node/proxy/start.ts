@@ -5,11 +5,11 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { join } from "node:path";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import {
@@ -109,7 +109,7 @@ export async function startProxy(
     const budget = new MemoryBudget(KEYSPACE_LIMITS, logger);
     const listeners = await openClientListeners(config, front, { ...serving, budget }, logger);
     const clientUrls = listeners.flatMap(({ urls }) => urls);
-    for (const host of clientUrls) logger.info(MSG.proxyListening, { host });
+    for (const host of clientUrls) logger.info({ host }, MSG.proxyListening);
     return {
       clientUrls,
       async close(deadlineMs) {
@@ -146,16 +146,17 @@ async function loadPeerUrls(
   const kept = file.read();
   if (kept === undefined) {
     const found = await findPeers();
-    logger.info(MSG.proxyPeerUrls, { "peer-urls": found });
+    logger.info({ "peer-urls": found }, MSG.proxyPeerUrls);
     return found;
   }
   const warnIgnored = (what: string): void =>
-    logger.warn(`${what} ignored since the proxy has already been initialized; valid cluster file found`, {
-      "cluster-file": file.path,
-    });
+    logger.warn(
+      { "cluster-file": file.path },
+      `${what} ignored since the proxy has already been initialized; valid cluster file found`,
+    );
   if (config.discovery !== "" || config.discoveryV3 !== undefined) warnIgnored("discovery token");
   if (config.discoverySrv !== "") warnIgnored("DNS SRV discovery");
-  logger.info(MSG.proxyStoredPeerUrls, { "peer-urls": kept, "cluster-file": file.path });
+  logger.info({ "peer-urls": kept, "cluster-file": file.path }, MSG.proxyStoredPeerUrls);
   return kept;
 }
 
@@ -250,32 +251,35 @@ function createMemberList(options: MembersOptions): () => Promise<readonly strin
     const cluster = await tryEachUrl(
       peerUrls,
       (url) => getMembers(url, { tls: tls.options, timeoutMs: JOIN_TIMEOUT_MS, dialTimeoutMs }),
-      (url, error) => logger.warn("failed to get cluster response", { address: `${url}/members`, error }),
+      (url, error) => logger.warn({ address: `${url}/members`, error }, "failed to get cluster response"),
     );
     if (cluster === undefined) {
-      logger.warn("failed to get cluster from remote peers", {
-        "peer-urls": peerUrls,
-        error: "could not retrieve cluster information from the given URLs",
-      });
+      logger.warn(
+        { "peer-urls": peerUrls, error: "could not retrieve cluster information from the given URLs" },
+        "failed to get cluster from remote peers",
+      );
       return undefined;
     }
     const found = cluster.members.flatMap((member) => member.peerUrls).toSorted();
     if (found.join() !== peerUrls.join())
-      logger.info("proxy updated peer URLs", { from: peerUrls, to: found });
+      logger.info({ from: peerUrls, to: found }, "proxy updated peer URLs");
     peerUrls = found;
     try {
       await file.write(found);
     } catch (error) {
-      logger.warn("proxy failed to write cluster file", { error });
+      logger.warn({ error }, "proxy failed to write cluster file");
     }
     const lacking = cluster.members
       .filter((member) => lacksClientUrl(member, listeners))
       .map(({ name, clientUrls }) => `${name}=${clientUrls.join()}`);
     if (lacking.length > 0 && lacking.join() !== warned)
-      logger.warn("members advertise client URLs that lead to this proxy's own machine", {
-        members: lacking,
-        hint: "restart each of them with its own address in --advertise-client-urls and --listen-client-urls",
-      });
+      logger.warn(
+        {
+          members: lacking,
+          hint: "restart each of them with its own address in --advertise-client-urls and --listen-client-urls",
+        },
+        "members advertise client URLs that lead to this proxy's own machine",
+      );
     warned = lacking.join();
     const clientUrls = cluster.members.flatMap((member) => member.clientUrls);
     return clientUrls.filter((url) => !isOwnUrl(url, listeners)).toSorted();

@@ -5,7 +5,7 @@
  * server and reconnects without backoff (3,000 times a second, measured).
  */
 import type { Socket } from "node:net";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { describeNoResponse, type Endpoints } from "./endpoints.ts";
 import type { Upstream } from "./upstream.ts";
@@ -21,7 +21,7 @@ export interface TunnelsOptions {
 export class Tunnels {
   readonly #options: TunnelsOptions;
   readonly #clients = new Set<Socket>();
-  readonly #info = createThrottledLog((msg, fields) => this.#options.logger.info(msg, fields));
+  readonly #info = createThrottledLog((fields, msg) => this.#options.logger.info(fields, msg));
 
   constructor(options: TunnelsOptions) {
     this.#options = options;
@@ -42,7 +42,7 @@ export class Tunnels {
   async #forward(client: Socket): Promise<void> {
     const { endpoints, upstream, isReadonly } = this.#options;
     if (isReadonly) {
-      this.#info("a read-only proxy forwards HTTP/1.1 only");
+      this.#info({}, "a read-only proxy forwards HTTP/1.1 only");
       client.destroy();
       return;
     }
@@ -54,11 +54,11 @@ export class Tunnels {
         return;
       } catch (error) {
         if (client.destroyed) return;
-        this.#info("failed to direct connection", { url: endpoint.url.text, error });
+        this.#info({ url: endpoint.url.text, error }, "failed to direct connection");
         endpoint.fail();
       }
     }
-    this.#info(describeNoResponse(available));
+    this.#info({}, describeNoResponse(available));
     client.destroy();
   }
 }

@@ -1,13 +1,16 @@
 /** Catches the warnings and errors of the node's own code, so that doctor can report them. */
+
+import type { Logger } from "pino";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
 
 /** Returns a logger that passes on warnings and drops all other levels. */
 export function createWarningLogger(warn: (message: string, fields: LogFields) => void): Logger {
   const logger: Logger = {
     ...silentLogger,
-    warn: (message, fields = {}) => warn(message, fields),
+    warn: (message, fields = {}) => warn(fields, message),
     named: () => logger,
   };
   return logger;

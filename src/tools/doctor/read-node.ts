@@ -14,8 +14,8 @@ import { readConfigFile, readNodeConfig } from "#etcd/config/read-node-config.ts
 import { UsageError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import { SERVICE_LINK_VARIABLE } from "#lib/flags/unknown-variables.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
-import type { LogFields } from "#lib/log/logger.ts";
 import { assessRelease } from "./assess/release.ts";
 import { usesDiscovery } from "./dry-run/bootstrap.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
@@ -68,7 +68,7 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
       const table = launch.joinArgv === undefined ? FLAGS_BY_RULES[rules] : WRAPPED_FLAGS;
       const flags = readEtcdFlags(table, launch.argv);
       const notes = flags === "help" ? [] : withEtcdVariables(table, flags, environment, rules).notes;
-      for (const { level, msg, fields } of notes) logger[level](msg, fields);
+      for (const { level, msg, fields } of notes) logger[level](fields, msg);
       return { launch, config: undefined, findings };
     }
     const wrapper = readWrapper(launch);

@@ -1,8 +1,8 @@
 /** Resolves the hosts of members with retries, because a DNS name may appear shortly after its node starts. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { describeLookupFailure, type NameResolver } from "#lib/resolver.ts";
 
 /** The limit for all names together. Source: etcd `server/config/config.go` (advertiseMatchesCluster). */
@@ -34,16 +34,15 @@ export class RetryingResolver {
     for (;;) {
       try {
         const found = await this.#resolver.addresses(host);
-        this.#logger.info(MSG.hostResolved, { host, "resolved-addr": found });
+        this.#logger.info({ host, "resolved-addr": found }, MSG.hostResolved);
         return found;
       } catch (error) {
         const why = describeLookupFailure(host, error);
         const isLast = performance.now() + RESOLVE_AGAIN_MS > this.#deadline;
-        this.#logger.warn(isLast ? "failed to resolve URL Host; returning" : "failed to resolve URL Host", {
-          host,
-          "retry-interval": "1s",
-          error: why,
-        });
+        this.#logger.warn(
+          { host, "retry-interval": "1s", error: why },
+          isLast ? "failed to resolve URL Host; returning" : "failed to resolve URL Host",
+        );
         if (isLast) throw new Error(why, { cause: error });
         await sleep(RESOLVE_AGAIN_MS, undefined, { signal: this.#signal });
       }

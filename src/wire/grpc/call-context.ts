@@ -1,8 +1,8 @@
 /** The metadata, client identity, deadline and cancellation state of a call. */
 
+import type { Logger } from "pino";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { RpcError } from "../proto/rpc-error.ts";
 import type { Http2Connection } from "./http2/connection.ts";
 import { Stream } from "./http2/stream.ts";

@@ -1,5 +1,5 @@
 /** The state that all calls of a server share. */
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import type { Code } from "../proto/rpc-error.ts";
 import type { Method, ServerCall } from "./service.ts";
 

@@ -3,10 +3,10 @@
  * `connection.ts` set the transport's limits.
  */
 import type { Socket } from "node:net";
+import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import type { ClientSlots } from "#lib/limits/per-client-limit.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { RpcType } from "../proto/rpc-method.ts";
 import { Bridge, type Fallback } from "./bridge.ts";
@@ -75,8 +75,8 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     const { limits, keepalive, idle } = options;
-    const logger = options.logger.named("wire/grpc");
-    const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    const logger = options.logger.child({ caller: "wire/grpc" });
+    const warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
     const shortestMs = Math.min(
       keepalive.intervalMs || TICK_MS_MAX,
       keepalive.timeoutMs || TICK_MS_MAX,
@@ -99,8 +99,8 @@ export class GrpcServer {
       onError(connection, error) {
         const remote = connection.client.address;
         if (error instanceof ConnectionError) {
-          warn("closed an HTTP/2 connection", { "remote-addr": remote, reason: error.message });
-        } else logger.debug("lost an HTTP/2 connection", { "remote-addr": remote, error });
+          warn({ "remote-addr": remote, reason: error.message }, "closed an HTTP/2 connection");
+        } else logger.debug({ "remote-addr": remote, error }, "lost an HTTP/2 connection");
       },
     };
   }

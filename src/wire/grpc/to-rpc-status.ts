@@ -1,6 +1,7 @@
 /** Turns any exception of a method into the status of its call. */
+
+import type { Logger } from "pino";
 import { INTERNAL_ERROR, logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
 
 const INTERNAL = new RpcError(Code.internal, INTERNAL_ERROR);

@@ -1,8 +1,9 @@
 /** Client-side TLS options. Source: etcd `client/pkg/transport/listener.go` `ClientConfig`. */
 import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
+import type { Logger } from "pino";
 import { toError } from "#lib/errors.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import {
   type AllowedNames,

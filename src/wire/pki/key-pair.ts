@@ -1,7 +1,7 @@
 /** Parses PEM certificates and keys, and checks that they match. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import type { Logger } from "pino";
 import { getErrorMessage } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { unusableFileError } from "./reloading.ts";
 
 /** The contents of the two files, in PEM. */
@@ -81,9 +81,12 @@ function warnIfOutsideValidity(
 ): void {
   const now = Date.now();
   if (now >= validFromDate.getTime() && now <= validToDate.getTime()) return;
-  logger.warn("the certificate has expired or is not yet valid; renew it or check the clock", {
-    "cert-file": certFile,
-    "not-before": validFromDate.toISOString(),
-    "not-after": validToDate.toISOString(),
-  });
+  logger.warn(
+    {
+      "cert-file": certFile,
+      "not-before": validFromDate.toISOString(),
+      "not-after": validToDate.toISOString(),
+    },
+    "the certificate has expired or is not yet valid; renew it or check the clock",
+  );
 }

@@ -4,9 +4,9 @@
  * check costs about 50 µs, against a millisecond for a handshake.
  */
 import { readFileSync } from "node:fs";
+import type { Logger } from "pino";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { readForeignFile } from "#lib/files/foreign-files.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 /** Returns the same object until the files change. Unusable files are logged once, and the old value stays. */
 export type Reloading<T> = () => T;
@@ -36,15 +36,14 @@ export function loadWithReload<T>(
       value = make(found);
       contents = found;
       lastProblem = "";
-      logger.info(`${kind} files changed; new ${kind === "key" ? "requests" : "connections"} use them`, {
-        files: paths,
-      });
+      logger.info(
+        { files: paths },
+        `${kind} files changed; new ${kind === "key" ? "requests" : "connections"} use them`,
+      );
     } catch (error) {
       const problem = getErrorMessage(error);
       if (problem !== lastProblem) {
-        logger.error(`changed ${kind} files cannot be used; the old ones stay in use`, {
-          error: problem,
-        });
+        logger.error({ error: problem }, `changed ${kind} files cannot be used; the old ones stay in use`);
       }
       lastProblem = problem;
     }

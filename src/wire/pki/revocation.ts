@@ -4,7 +4,7 @@
  * intermediate CA has no list. Source: etcd `client/pkg/transport/listener_tls.go` `checkCRL`.
  */
 import type { X509Certificate } from "node:crypto";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { loadWithReload, type Reloading } from "./reloading.ts";
 
 /** This bound stops the walk through a circular chain. */

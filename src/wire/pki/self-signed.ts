@@ -5,10 +5,10 @@
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import type { Logger } from "pino";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { KEY_MODE } from "./key-files.ts";
 import type { KeyPairFiles } from "./key-pair.ts";
 
@@ -31,7 +31,7 @@ export async function ensureSelfSigned(
   if (isComplete && !hasExpired(files.certFile)) return files;
   const notBefore = new Date();
   const notAfter = new Date(notBefore.getTime() + validityYears * YEAR_MS);
-  logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
+  logger.warn({ "certificate-validity-bound-not-after": notAfter }, "automatically generate certificates");
   // etcd uses P-521, but browsers do not support it and could not open the node's pages.
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   // The ASN.1 library is slow to load.
@@ -54,10 +54,10 @@ export async function ensureSelfSigned(
       mode: KEY_MODE,
       flush: true,
     });
-    logger.info("created key file", { path: files.keyFile });
+    logger.info({ path: files.keyFile }, "created key file");
     writeFileSync(files.certFile, certificate, { flush: true });
     syncPath(folder);
-    logger.info("created cert file", { path: files.certFile });
+    logger.info({ path: files.certFile }, "created cert file");
   } catch (error) {
     throw new EnvironmentError(
       "certificate_unwritable",

@@ -1,7 +1,7 @@
 /** Server-side TLS options and client certificate checks. Source: etcd `client/pkg/transport/listener.go`. */
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { type AllowedNames, createNameCheck } from "./certificate-names.ts";
 import {
   checkKeyPair,
@@ -60,10 +60,10 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
 function warnIfRootMissing(path: string, pem: Buffer, logger: Logger): void {
   const missing = findMissingIssuer(parsePemCertificates(path, pem));
   if (missing === undefined) return;
-  logger.warn("clients will be rejected: append the missing issuer's certificate to the trusted CA file", {
-    "trusted-ca-file": path,
-    missing,
-  });
+  logger.warn(
+    { "trusted-ca-file": path, missing },
+    "clients will be rejected: append the missing issuer's certificate to the trusted CA file",
+  );
 }
 
 async function createAdmissionCheck(

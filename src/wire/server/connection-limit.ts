@@ -3,7 +3,7 @@
  * etcd `server/embed/etcd.go` `reservedInternalFDNum`.
  */
 import { readFileSync } from "node:fs";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 
 const RESERVED = 150;
 /** Peers or DNS clients get `RESERVED_FOR_SIDE` files from the reserve, plus `SIDE_SHARE` of the connection limit. */
@@ -37,8 +37,8 @@ export function warnIfConnectionLimitLow(logger: Logger): void {
   const limit = getConnectionLimit();
   if (limit >= ADVISED_MIN) return;
   logger.warn(
-    "the limit on open files allows few connections; raise it with `ulimit -n 65536` or LimitNOFILE= in the systemd unit",
     { "max-connections": limit, "reserved-files": RESERVED },
+    "the limit on open files allows few connections; raise it with `ulimit -n 65536` or LimitNOFILE= in the systemd unit",
   );
 }
 

@@ -1,7 +1,7 @@
 /** Ends an HTTP request whose handler threw an unexpected exception. */
 import type { ServerResponse } from "node:http";
+import type { Logger } from "pino";
 import { INTERNAL_ERROR, logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 /** Logs the exception and responds with status 500. If the response has already begun, it is aborted. */
 export function failRequest(logger: Logger, outgoing: ServerResponse, error: unknown): void {

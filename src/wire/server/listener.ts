@@ -6,12 +6,13 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import { unmapIpv4 } from "#lib/host-port.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
 import { getBudgetAccount, getCharge, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
 import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
-import type { LogFields, Logger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { http } from "#lib/node-http.ts";
 import type { ServerTls } from "../pki/tls.ts";
@@ -137,7 +138,7 @@ export class Listener {
     const server = listener.#server;
     await listen(server, options);
     server.on("error", (error) =>
-      options.logger.error("a listener failed", { address: options.namedBy, error }),
+      options.logger.error({ address: options.namedBy, error }, "a listener failed"),
     );
     listener.urls = listSchemes(options).map(
       (scheme) => `${scheme}://${getBoundAddress(server, options.address)}`,
@@ -152,7 +153,7 @@ export class Listener {
     this.#options = options;
     this.#server = server;
     this.#connections = options.connections ?? new OpenConnections();
-    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
     this.#buildRejection = options.buildRejection ?? buildPlainRejection;
     this.#parseHttp1 = takeConnectionHandler(server);
     this.#tls =
@@ -250,11 +251,14 @@ export class Listener {
     const { limits, namedBy } = this.#options;
     const evicted = this.#connections.makeRoom(newcomer, limits.connectionsMax);
     if (evicted === undefined) return;
-    this.#warn("too many open connections; closing those of the client that has the most", {
-      address: namedBy,
-      "remote-addr": unmapIpv4(evicted.remoteAddress ?? ""),
-      "connections-max": limits.connectionsMax,
-    });
+    this.#warn(
+      {
+        address: namedBy,
+        "remote-addr": unmapIpv4(evicted.remoteAddress ?? ""),
+        "connections-max": limits.connectionsMax,
+      },
+      "too many open connections; closing those of the client that has the most",
+    );
   }
 
   /** HTTP/2 connections and WebSockets count as busy, because their streams are not visible here. */

@@ -9,7 +9,7 @@ import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "#lib/errors.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import type { LogFields } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import { parseAlternativeNames } from "../pki/certificate-names.ts";
 import type { ServerTls } from "../pki/tls.ts";

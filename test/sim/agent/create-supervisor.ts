@@ -1,5 +1,6 @@
 /** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
 
+import type { Logger } from "pino";
 import type { AgentContext } from "#agent/agent-context.ts";
 import type { Machine } from "#agent/machine.ts";
 import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
@@ -8,7 +9,7 @@ import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepIo } from "#agent/upkeep/run-upkeep.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
 import { RETENTION_MS } from "./checkers/space-is-kept-safely.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LogFields, LogThreshold } from "#lib/log/logger.ts";
+import type { LogFields, LogThreshold } from "#lib/log/log-entry.ts";
 import { createPrettyFormat } from "#lib/log/pretty-line.ts";
 import { createNodeWording } from "#node/node-wording.ts";
 

@@ -3,6 +3,7 @@
  * backup when no machine continues a chain in its destination. The simulator runs it too.
  */
 
+import type { Logger } from "pino";
 import type { BackupWorker } from "#agent/agent-context.ts";
 import type { Clock, Machine } from "#agent/machine.ts";
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
@@ -23,7 +24,6 @@ import {
 } from "#agent/rules/machine-status.ts";
 import { toProblem } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 const CHECK_MS = 5000;
 /**
@@ -135,9 +135,10 @@ export class ChainKeeper implements ScheduledChains {
       this.#stop(chain);
       const { revision, receivedRevision = revision } = chain.progress;
       if (receivedRevision > revision)
-        logger.warn("continuous backup could not store the last writes before the member stopped", {
-          revisions: `${revision + 1} to ${receivedRevision}`,
-        });
+        logger.warn(
+          { revisions: `${revision + 1} to ${receivedRevision}` },
+          "continuous backup could not store the last writes before the member stopped",
+        );
     };
     await Promise.all(this.#chains.map(finishChain));
   }
@@ -228,7 +229,7 @@ export class ChainKeeper implements ScheduledChains {
   #fail(chain: Chain, problem: string, error: unknown = problem): void {
     this.#stop(chain);
     this.#problem = problem;
-    this.#options.logger.warn("continuous backup has stopped, so a new full backup will follow", { error });
+    this.#options.logger.warn({ error }, "continuous backup has stopped, so a new full backup will follow");
   }
 
   #stop(chain: Chain): void {

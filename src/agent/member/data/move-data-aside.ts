@@ -2,12 +2,12 @@
 
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import type { Logger } from "pino";
 import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { type DataLocation, listAside } from "./data-location.ts";
 
 /**
@@ -33,7 +33,7 @@ export function moveDataAside(config: DataLocation, reason: string, logger: Pick
       // would start on a log alone.
       if (walTo !== undefined) moveDurably(wal, walTo);
       moveDurably(member, join(folder, "member"));
-      logger.warn("moved this member's data aside", { reason, to: folder, "wal-to": walTo });
+      logger.warn({ reason, to: folder, "wal-to": walTo }, "moved this member's data aside");
       return folder;
     } finally {
       lock.release();

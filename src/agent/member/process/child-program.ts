@@ -3,6 +3,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
 import { findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
@@ -12,7 +13,6 @@ import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import type { Problem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { requestMember } from "#wire/client/http-client.ts";
@@ -96,10 +96,10 @@ export class ChildProgram implements MemberProgram {
     // The machine may have been a proxy since it last used this data, and etcd rejects a directory with both folders.
     if (hasJoinUrl) removeProxyFolder(dataDir);
     if (flags === undefined) {
-      this.#logger.info(MSG.etcdRestarting, { "data-dir": dataDir });
+      this.#logger.info({ "data-dir": dataDir }, MSG.etcdRestarting);
     } else {
       const { "initial-cluster-state": state, "initial-cluster": cluster } = flags;
-      this.#logger.info(MSG.etcdStarting, { "initial-cluster-state": state, "initial-cluster": cluster });
+      this.#logger.info({ "initial-cluster-state": state, "initial-cluster": cluster }, MSG.etcdStarting);
     }
     const crlFile = takesRevocations(this.#command)
       ? await this.#writeRevocations(this.#command.settings)
@@ -135,9 +135,10 @@ export class ChildProgram implements MemberProgram {
     const port = openPeerPort(settings.member);
     const isHung = await detectHang(port, () => member.countDiskBytes(), watchdogMs, exited.signal);
     if (!isHung) return;
-    this.#logger.error("the member has stopped answering its agent; killing it", {
-      watchdog: `${watchdogMs / 1000}s`,
-    });
+    this.#logger.error(
+      { watchdog: `${watchdogMs / 1000}s` },
+      "the member has stopped answering its agent; killing it",
+    );
     member.killAtOnce(`it did not answer its agent for ${watchdogMs / 1000}s, so the watchdog killed it`);
   }
 

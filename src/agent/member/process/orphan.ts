@@ -7,12 +7,12 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import * as v from "valibot";
 import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { getAgentFolder, getAgentLockPath } from "../data/data-location.ts";
 
 const FILE = "member.pid";
@@ -36,7 +36,7 @@ export function recordMember(folder: string, pid: number, logger: Logger): void 
     };
     writeFileSync(join(folder, FILE), JSON.stringify(record), { mode: 0o600 });
   } catch (error) {
-    logger.warn("cannot record the member's process ID", { error });
+    logger.warn({ error }, "cannot record the member's process ID");
   }
 }
 
@@ -48,7 +48,7 @@ export function recordMember(folder: string, pid: number, logger: Logger): void 
 export async function stopOrphan(folder: string, logger: Logger): Promise<void> {
   const recorded = readRecord(folder).filter(isRunning);
   if (recorded[0] === undefined) return;
-  logger.warn("stopping a member that has outlived its agent", { pid: recorded[0].pid });
+  logger.warn({ pid: recorded[0].pid }, "stopping a member that has outlived its agent");
   const all = [...recorded, ...recorded.flatMap(({ pid }) => listDescendants(pid))];
   const [orphan] = await stopProcesses(all);
   if (orphan === undefined) return;
@@ -181,7 +181,7 @@ function tryLock(dataDir: string, logger: Logger): { close(): void } | undefined
       );
     }
     // A full disk may have no room for the folder. The member must start anyway, and it locks its own files.
-    logger.warn("cannot lock the data directory against a second agent", { error: cause });
+    logger.warn({ error: cause }, "cannot lock the data directory against a second agent");
     return undefined;
   }
 }

@@ -8,10 +8,10 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { networkInterfaces } from "node:os";
+import type { Logger } from "pino";
 import { createAbortableClock } from "#agent/abort.ts";
 import { createWaitLog } from "#agent/rules/wait-log.ts";
 import { EnvironmentError, formatProblem } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { Networks } from "#lib/networks.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import {

@@ -3,12 +3,13 @@
  * of time, without any write. A small registry is scanned on every visit. A large registry is scanned in the
  * background, only for the pages that show the result, and visitors get the previous result.
  */
+
+import type { Logger } from "pino";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hasCode } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { findTokenProblem } from "../token-summary.ts";
 
 export const SCAN_LIMITS = {

@@ -2,11 +2,11 @@
 
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
+import type { Logger } from "pino";
 import type { PeerFrontEnd } from "#discovery/registry/front-ends.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { StorageState } from "#discovery/service/storage-limit.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServedZone } from "#wire/discovery/about.ts";
 import { findCertificateFaults, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
 import type { Markup, Tone } from "#wire/web/components.ts";

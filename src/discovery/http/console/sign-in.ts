@@ -39,7 +39,7 @@ function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
     const returnPath = RETURN_PATH.exec(form.get("place") ?? "")?.[0] ?? "admin";
     try {
       const { keyName = "" } = access.authenticateAdmin({ from, key });
-      logger.info(MSG.signedIn, { "key-name": keyName, "remote-addr": from });
+      logger.info({ "key-name": keyName, "remote-addr": from }, MSG.signedIn);
       return seeOther(getRootPath(c) + returnPath, await startSession(c.req.header("origin"), keyName, key));
     } catch (error) {
       if (error instanceof RetryLaterError) return serveRetryLater(c, returnPath, error);
@@ -61,7 +61,7 @@ function signInWithLink({ clients, logger }: HttpServices, link: SignInLink): Ht
     const overview = `${getRootPath(c)}admin`;
     if (c.req.method !== "GET" || !link.redeem(getQueryParameters(c).get("code") ?? ""))
       return seeOther(overview);
-    logger.info(MSG.signedIn, { "key-name": link.keyName, "remote-addr": clients.getAddress(c) });
+    logger.info({ "key-name": link.keyName, "remote-addr": clients.getAddress(c) }, MSG.signedIn);
     return seeOther(overview, await startSession(new URL(c.req.url).origin, link.keyName, link.key));
   };
 }

@@ -1,9 +1,9 @@
 /** Connects to the etcd cluster that holds the registry, and explains a wrong configuration before the first request. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import { describeStore, type EtcdStoreOptions } from "#discovery/config/store-flags.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { EtcdError, listFailures } from "#wire/etcd/etcd-error.ts";
@@ -58,7 +58,7 @@ export async function connectStore(
         throw toStoreError(error, options, permission, prefix);
       }
       if (attempt === 1)
-        logger.warn("waiting for the store", { error: toStoreError(error, options, permission).message });
+        logger.warn({ error: toStoreError(error, options, permission).message }, "waiting for the store");
       if (isLate) return keyspace;
       await sleep(RETRY_MS);
     }

@@ -3,6 +3,7 @@
 import type { Registry as MetricRegistry } from "@prometheus-io/client";
 import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
+import type { Logger } from "pino";
 import { planMemory } from "#discovery/config/memory-plan.ts";
 import {
   getLastCreationIndex,
@@ -17,7 +18,7 @@ import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { must } from "#lib/assert.ts";
 import { hasCode } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { FrontEnds } from "../front-ends.ts";
@@ -140,7 +141,7 @@ export class EtcdRegistry implements Registry {
       keyspace,
       layout: new Layout(prefix),
       timers,
-      logger: logger.named("discovery/registry/etcd"),
+      logger: logger.child({ caller: "discovery/registry/etcd" }),
       onRewind: () => this.#onRewind(),
     });
     this.listeners = new ChangeListeners(link.logger);

@@ -166,7 +166,7 @@ export class EtcdUsage implements Usage, History {
       (old.revision === 1 && revision > NEW_REVISIONS_MAX);
     // A new cluster may just not have had its first compaction yet, so it only gets a hint.
     if (isOverdue ? this.problem === undefined : this.#uncompacted === undefined)
-      logger[isOverdue ? "warn" : "info"](problem, { revision });
+      logger[isOverdue ? "warn" : "info"]({ revision }, problem);
     this.#uncompacted = old;
     if (isOverdue) this.problem = problem;
   }

@@ -34,8 +34,8 @@ export class PeerClocks {
     const aheadMs = Math.round(time - this.getSlowestTime(time));
     if (aheadMs > 0 && !this.#hasWarned)
       this.#link.logger.warn(
-        "this clock is ahead of another front end's; synchronise the clocks of all front ends",
         { "difference-ms": aheadMs },
+        "this clock is ahead of another front end's; synchronise the clocks of all front ends",
       );
     this.#hasWarned = aheadMs > 0;
     const key = this.#link.layout.wallClock;

@@ -1,9 +1,9 @@
 /** A front end's calls to its etcd cluster. It measures them, translates their errors and knows whether the cluster is down. */
 
 import { exponentialBuckets, Registry as MetricRegistry } from "@prometheus-io/client";
+import type { Logger } from "pino";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, getErrorMessage, hasCode } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { EtcdError, listFailures, OtherClusterError } from "#wire/etcd/etcd-error.ts";
 import type {
@@ -137,7 +137,7 @@ export class StoreLink {
     const outageMs = Math.round(this.timers.now() - this.#outage.since);
     this.#outage = undefined;
     this.#logged.clear();
-    this.logger.info("the registry's etcd cluster is reachable again", { "outage-ms": outageMs });
+    this.logger.info({ "outage-ms": outageMs }, "the registry's etcd cluster is reachable again");
   }
 
   recordProbeFailure(error: StoreError): void {
@@ -147,7 +147,7 @@ export class StoreLink {
     const kind = failures.some((each) => each instanceof OtherClusterError) ? "other_cluster" : error.code;
     const message =
       kind === "registry_older" ? "cannot use the registry" : "the registry's etcd cluster is unreachable";
-    if (!this.#logged.has(kind)) this.logger.error(message, { error: reason });
+    if (!this.#logged.has(kind)) this.logger.error({ error: reason }, message);
     this.#logged.add(kind);
     this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);

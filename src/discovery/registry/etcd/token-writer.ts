@@ -2,6 +2,8 @@
  * Runs decisions on tokens: read, decide, swap, and decide again after a conflict. A token has one round in flight, and
  * the decisions that arrive meanwhile share the next one. A front end therefore never conflicts with itself.
  */
+
+import type { Logger } from "pino";
 import type { Token } from "#discovery/rules/cluster.ts";
 import {
   isCluster,
@@ -13,7 +15,6 @@ import {
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { hasCode } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { TxnCondition } from "#wire/etcd/keyspace.ts";
 import type { Decide, Decision, Updated } from "../registry.ts";
 import { isOutage, UNREACHABLE } from "../store.ts";
@@ -218,7 +219,7 @@ export async function storeRegistration(
     writer.update(token, decideResponseSent(plan)).catch((error: unknown) => {
       if (isOutage(error)) return;
       const fields = { token: hashToken(token), id: plan.member.id, error };
-      logger.warn("could not record whether a response was delivered", fields);
+      logger.warn(fields, "could not record whether a response was delivered");
     });
   }
   return { result: plan, index };

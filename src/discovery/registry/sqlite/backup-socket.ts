@@ -11,10 +11,10 @@ import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname, join } from "node:path";
+import type { Logger } from "pino";
 import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { SqliteStore } from "./sqlite.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
@@ -52,12 +52,12 @@ export async function openBackupSocket(
     try {
       release = store.holdFile();
     } catch (error) {
-      logger.error("the registry cannot be copied", { error });
+      logger.error({ error }, "the registry cannot be copied");
       socket.end(`${getErrorMessage(error)}\n`);
       return;
     }
     socket.setTimeout(HELD_MS_MAX, () => {
-      logger.warn("a backup timed out and was canceled", { "limit-ms": HELD_MS_MAX });
+      logger.warn({ "limit-ms": HELD_MS_MAX }, "a backup timed out and was canceled");
       socket.destroy();
     });
     const end = (): void => {
@@ -88,13 +88,13 @@ export async function openBackupSocket(
     await once(server.listen(short.path), "listening");
   } catch (error) {
     short?.release();
-    logger.warn("the registry can only be backed up while the service is stopped", { path, error });
+    logger.warn({ path, error }, "the registry can only be backed up while the service is stopped");
     return { close: () => Promise.resolve() };
   }
   server.once("close", short.release);
   chmodSync(path, OWNER_ONLY);
   // A failed accept affects only that backup.
-  server.on("error", (error) => logger.warn("a backup could not connect", { error }));
+  server.on("error", (error) => logger.warn({ error }, "a backup could not connect"));
   return {
     close: () =>
       new Promise((resolve) => {

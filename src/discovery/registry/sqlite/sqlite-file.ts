@@ -17,11 +17,11 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
+import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkLinks } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { StoreError } from "../store.ts";
 import { checkRegistryFormat, migrate } from "./migrations.ts";
 
@@ -89,8 +89,8 @@ function restrictToOwner(path: string, logger: Logger): void {
   const { mode } = statSync(path);
   if ((mode & 0o077) === 0) return;
   logger.warn(
-    "the registry file was readable by others; restricted it to its owner because tokens are secret",
     { path, mode: (mode & 0o777).toString(8) },
+    "the registry file was readable by others; restricted it to its owner because tokens are secret",
   );
   chmodSync(path, FILE_MODE);
 }

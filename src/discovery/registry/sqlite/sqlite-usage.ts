@@ -3,10 +3,10 @@
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import type Database from "better-sqlite3";
+import type { Logger } from "pino";
 import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import {
   type HealthCourse,
   HealthTally,

@@ -6,11 +6,12 @@
 
 import { statSync } from "node:fs";
 import type Database from "better-sqlite3";
+import type { Logger } from "pino";
 import type { Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type Logger, silentLogger } from "#lib/log/logger.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { RejectedChangeError, type StoreChange, type StoreStats } from "../store.ts";
 import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
 import { FileGuard, openRegistryFile, preallocateWal, suspendCheckpoints } from "./sqlite-file.ts";

@@ -23,10 +23,10 @@ export function openAuthTokens(
 ): AuthTokens {
   const options = parseTokenFlag(flag);
   if (options.type === "jwt") {
-    if (options.unknown.length > 0) warn("unknown JWT options", { keys: options.unknown });
+    if (options.unknown.length > 0) warn({ keys: options.unknown }, "unknown JWT options");
     return { simple: undefined, jwt: new JwtTokens(options) };
   }
   if (options.type === "none") return { simple: undefined, jwt: undefined };
-  warn(MSG.simpleTokenUnsigned, {});
+  warn({}, MSG.simpleTokenUnsigned);
   return { simple: new SimpleTokens(ttlSeconds * 1000), jwt: undefined };
 }

@@ -5,9 +5,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
+import type { Logger } from "pino";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { DEFAULT_COST } from "#etcd/state/auth/bcrypt.ts";
-import { LOG_LEVELS, type Logger, type LogLevel } from "#lib/log/logger.ts";
+import { LOG_LEVELS, type LogLevel } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
@@ -91,7 +92,7 @@ export class V2Api {
   readonly #ui: LazyUi | undefined;
   readonly #logger: Logger;
   readonly #access: HostAndOriginPolicy;
-  readonly #warnAboutHost = createThrottledLog((msg, fields) => this.#logger.warn(msg, fields));
+  readonly #warnAboutHost = createThrottledLog((fields, msg) => this.#logger.warn(fields, msg));
   readonly #passwords = new Passwords(DEFAULT_COST);
   readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
@@ -102,7 +103,7 @@ export class V2Api {
 
   constructor(options: V2ApiOptions) {
     const { node, enableV2, registry } = options;
-    const logger = options.logger.named("node/api/v2");
+    const logger = options.logger.child({ caller: "node/api/v2" });
     const metrics = createApiMetrics(registry, node);
     const store = new V2AuthStore(node, this.#passwords, logger);
     const authorizer = new Authorizer(store, this.#passwords, options.clientCertAuth, logger);
@@ -145,7 +146,7 @@ export class V2Api {
       const host = target.host ?? incoming.headers.host ?? "";
       const rejection = this.#access.checkHost(host);
       if (rejection !== undefined) {
-        this.#warnAboutHost("rejecting HTTP request to prevent DNS rebinding attacks", { host });
+        this.#warnAboutHost({ host }, "rejecting HTTP request to prevent DNS rebinding attacks");
         sendResponse(outgoing, rejection, []);
         return;
       }
@@ -350,7 +351,7 @@ function createV2Disabled(logger: Logger): Handler {
   let isLogged = false;
   return (request) => {
     if (!isLogged)
-      logger.warn(`rejected a request: ${advice}`, { "user-agent": request.header("user-agent") });
+      logger.warn({ "user-agent": request.header("user-agent") }, `rejected a request: ${advice}`);
     isLogged = true;
     return plainError(404, `404 page not found\n${advice}`);
   };
@@ -398,7 +399,7 @@ function createLogLevelHandler(setLogLevel: (level: LogLevel) => void, logger: L
     const level = LOG_LEVELS.find((each) => NAMES[each].includes(given.toUpperCase()));
     if (level === undefined) return messageError(400, `Invalid log level ${given}`);
     setLogLevel(level);
-    logger.info("set the log level", { "log-level": level });
+    logger.info({ "log-level": level }, "set the log level");
     return emptyResponse(204);
   };
 }

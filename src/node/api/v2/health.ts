@@ -2,8 +2,9 @@
  * `/health`, `/livez` and `/readyz` in the format of etcd 3.5. Like etcd, a node serves the last two on its client port
  * only if the v2 API is disabled. Source: etcd `server/etcdserver/api/etcdhttp/health.go`.
  */
+
+import type { Logger } from "pino";
 import { toGoJsonString } from "#lib/go/json.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { getParameterValues } from "../http/go-query.ts";
@@ -36,14 +37,14 @@ export function createHealth(probe: Probe, { node, metrics, logger }: HttpHealth
   };
   return async ({ method, query }) => {
     if (method !== "GET") {
-      logger.warn("/health error", { "status-code": 405 });
+      logger.warn({ "status-code": 405 }, "/health error");
       return methodNotAllowed("GET");
     }
     const reason = await check(query);
     metrics.countHealthProbe(reason === undefined);
     if (reason === undefined) return textResponse('{"health":"true","reason":""}');
     const output = `{"health":"false","reason":${toGoJsonString(reason)}}`;
-    logger.warn("/health error", { output, "status-code": 503 });
+    logger.warn({ output, "status-code": 503 }, "/health error");
     return plainError(503, output);
   };
 }
@@ -118,7 +119,7 @@ export function createHealthChecks({
         isFailed ||= failure !== undefined;
       }
       if (isFailed) {
-        logger.error("Health check error", { path, reason, "status-code": 503 });
+        logger.error({ path, reason, "status-code": 503 }, "Health check error");
         return plainError(503, reason);
       }
       const details = getParameterValues(query, "verbose").length > 0 ? reason : "";

@@ -3,6 +3,7 @@
  * `server/etcdserver/api/v2http/client.go` keysHandler.
  */
 
+import type { Logger } from "pino";
 import { type Event, isCreated, type OpenListing } from "#etcd/state/v2store/event.ts";
 import { cleanPath } from "#etcd/state/v2store/path.ts";
 import {
@@ -12,7 +13,6 @@ import {
   renderPieces,
 } from "#etcd/state/v2store/render.ts";
 import { V2Error } from "#etcd/state/v2store/v2-error.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";
@@ -70,8 +70,8 @@ export class KeysHandler {
     this.#authorizer = authorizer;
     this.#metrics = metrics;
     this.#clusterHeaders = ["X-Etcd-Cluster-Id", node.clusterId.toString(16)];
-    this.#warnExpected = createThrottledLog((msg, fields) => logger.warn(msg, fields));
-    this.#warnUnexpected = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warnExpected = createThrottledLog((fields, msg) => logger.warn(fields, msg));
+    this.#warnUnexpected = createThrottledLog((fields, msg) => logger.warn(fields, msg));
   }
 
   /** Serves a request, and calls either `send` or `fail` once. */
@@ -215,8 +215,8 @@ export class KeysHandler {
     if (!(error instanceof ApiError)) throw error;
     const isExpected = error.reason === "timeout" && error.message.includes("possibly due to");
     const fields = { "internal-server-error": error.message };
-    if (isExpected) this.#warnExpected("v2 response error", fields);
-    else this.#warnUnexpected("unexpected v2 response error", fields);
+    if (isExpected) this.#warnExpected(fields, "v2 response error");
+    else this.#warnUnexpected(fields, "unexpected v2 response error");
     return this.#toErrorResponse(new V2Error("raftInternal", error.message, 0));
   }
 

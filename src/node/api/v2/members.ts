@@ -1,10 +1,10 @@
 /** `/v2/members`. Source: etcd `server/etcdserver/api/v2http/client.go` membersHandler, `httptypes/member.go`. */
 
+import type { Logger } from "pino";
 import type { Member } from "#etcd/members/member.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { type Json, JsonError } from "../http/json-splitter.ts";
 import { type ApiRequest, readJsonBody } from "../http/request.ts";
@@ -94,7 +94,7 @@ export class MembersHandler {
       return this.#errorResponse(404, `No such member: ${hexId}`);
     if (reason === "idRemoved" && verb === "remove")
       return this.#errorResponse(410, `Member permanently removed: ${hexId}`);
-    this.#logger.warn(`failed to ${verb} a member`, { ...(hexId && { "member-id": hexId }), error: message });
+    this.#logger.warn({ ...(hexId && { "member-id": hexId }), error: message }, `failed to ${verb} a member`);
     return this.#errorResponse(500, "Internal Server Error");
   }
 }

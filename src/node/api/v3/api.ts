@@ -41,8 +41,8 @@ export interface V3Api {
 export function createV3Api({ operations, ...options }: V3ApiOptions): V3Api {
   const { tokens, clientCertAuth, registry, isExtensive, slowCallMs } = options;
   const { node } = operations;
-  const logger = options.logger.named("node/api/v3");
-  const callLogger = options.logger.named("node/api/v3/grpc-metrics");
+  const logger = options.logger.child({ caller: "node/api/v3" });
+  const callLogger = options.logger.child({ caller: "node/api/v3/grpc-metrics" });
   const metrics = createGrpcMetrics(registry, isExtensive, callLogger, slowCallMs);
   const authenticator = new Authenticator({ node, tokens, clientCertAuth, logger });
   const timers = new RequestTimers(registry, node);
@@ -56,7 +56,7 @@ export function createV3Api({ operations, ...options }: V3ApiOptions): V3Api {
     streams: new OpenStreams(node),
     timers,
     watchUsage: { streams: 0, bytes: 0, events: 0 },
-    warn: createThrottledLog((msg, fields) => logger.warn(msg, fields)),
+    warn: createThrottledLog((fields, msg) => logger.warn(fields, msg)),
     logger,
   };
   registerV3Metrics(context);

@@ -108,7 +108,7 @@ async function checkPassword(
     return revision;
   } catch (error) {
     if (error instanceof RpcError && error !== RPC_ERRORS.authNotEnabled)
-      logger.warn("invalid authentication was requested", { user: name, error });
+      logger.warn({ user: name, error }, "invalid authentication was requested");
     throw error;
   }
 }

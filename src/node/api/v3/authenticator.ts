@@ -4,10 +4,10 @@
  * `server/auth/simple_token.go`.
  */
 
+import type { Logger } from "pino";
 import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
 import { parseTokenIndex } from "#etcd/state/auth/simple-tokens.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
@@ -104,7 +104,7 @@ export class Authenticator {
 
   #rejectToken(token: string): never {
     // The token is not logged, because it may be valid on another member or become valid soon.
-    this.#options.logger.warn("invalid auth token", { length: token.length });
+    this.#options.logger.warn({ length: token.length }, "invalid auth token");
     throw RPC_ERRORS.invalidAuthToken;
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import type { Histogram, Registry } from "@prometheus-io/client";
-import type { Logger } from "#lib/log/logger.ts";
+import type { Logger } from "pino";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import type { MethodMetrics } from "#wire/grpc/call-host.ts";
@@ -64,7 +64,7 @@ export function createGrpcMetrics(
       const counts: Counts = { labels, started: 0, received: 0, sent: 0, handled: CODES.map(() => 0) };
       methods.push(counts);
       const duration = durations?.labels(...labels);
-      const warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+      const warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
       const created: MethodMetrics = {
         started() {
           counts.started += 1;
@@ -81,11 +81,10 @@ export function createGrpcMetrics(
           counts.handled[code] = (counts.handled[code] ?? 0) + 1;
           duration?.observe(seconds);
           if (seconds * 1000 > slowCallMs && type === "unary")
-            warn("request stats", {
-              "time spent": `${seconds.toFixed(3)}s`,
-              "response type": path,
-              code: getGoCodeName(code),
-            });
+            warn(
+              { "time spent": `${seconds.toFixed(3)}s`, "response type": path, code: getGoCodeName(code) },
+              "request stats",
+            );
         },
       };
       byPath.set(path, created);

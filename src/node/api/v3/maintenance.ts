@@ -176,7 +176,7 @@ async function sendSnapshot(
   const { call } = writer;
   try {
     const { size, chunks } = await runRareWork(call, () => database.snapshot(call.signal));
-    logger.info("sending database snapshot to client", { "total-bytes": size });
+    logger.info({ "total-bytes": size }, "sending database snapshot to client");
     const hash = createHash("sha256");
     let sent = 0;
     for await (const blob of splitIntoBlobs(chunks)) {
@@ -186,14 +186,14 @@ async function sendSnapshot(
       if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version }))) return;
     }
     const digest = hash.digest();
-    logger.info("sending database sha256 checksum to client", {
-      "total-bytes": size,
-      "checksum-size": digest.length,
-    });
+    logger.info(
+      { "total-bytes": size, "checksum-size": digest.length },
+      "sending database sha256 checksum to client",
+    );
     if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version }))) return;
-    logger.info("successfully sent database snapshot to client", { "total-bytes": size });
+    logger.info({ "total-bytes": size }, "successfully sent database snapshot to client");
   } catch (error) {
-    logger.warn("failed to send database snapshot to client", { error });
+    logger.warn({ error }, "failed to send database snapshot to client");
     throw error instanceof RpcError
       ? error
       : new RpcError(Code.unknown, getErrorMessage(error), { cause: error });

@@ -78,11 +78,16 @@ export class Databases {
       await backend.defragment();
       return;
     }
-    this.#files.logger.named("node/member/data/databases").info("Skipping defragmentation", {
-      "current-db-size-bytes": size,
-      "current-db-size-in-use-bytes": sizeInUse,
-      "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,
-    });
+    this.#files.logger
+      .child({ caller: "node/member/data/databases" })
+      .info(
+        {
+          "current-db-size-bytes": size,
+          "current-db-size-in-use-bytes": sizeInUse,
+          "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,
+        },
+        "Skipping defragmentation",
+      );
   }
 
   /**

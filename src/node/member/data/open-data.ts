@@ -1,5 +1,6 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
+import type { Logger } from "pino";
 import { buildStandaloneLog } from "#etcd/cluster/force-new-cluster.ts";
 import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
@@ -14,7 +15,6 @@ import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import type { Wal } from "#etcd/wal/interfaces.ts";
 import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { checkNoV2Content } from "#node/replica/v2-content.ts";
@@ -105,7 +105,7 @@ async function reopen(
   snapshots: SnapshotFolder,
   openV3: OpenV3,
 ): Promise<Opened> {
-  const log = options.logger.named("node/member/data/open-data");
+  const log = options.logger.child({ caller: "node/member/data/open-data" });
   const snapshot = await snapshots.loadNewest(readValidMarks(paths.wal));
   if (snapshot !== undefined && !["not-yet", "write-only-skip-check"].includes(config.v2Deprecation))
     checkNoV2Content(snapshot.data, config.v2Deprecation);
@@ -116,12 +116,15 @@ async function reopen(
   const { nodeId: memberId, clusterId } = contents.metadata;
   const { hardState, entries } = contents;
   if (!config.forceNewCluster)
-    log.info(MSG.memberRestarting, {
-      "cluster-id": formatId(clusterId),
-      "local-member-id": formatId(memberId),
-      "commit-index": hardState.commit,
-      "snapshot-index": start.index,
-    });
+    log.info(
+      {
+        "cluster-id": formatId(clusterId),
+        "local-member-id": formatId(memberId),
+        "commit-index": hardState.commit,
+        "snapshot-index": start.index,
+      },
+      MSG.memberRestarting,
+    );
   const data = { memberId, clusterId, stored: { snapshot, hardState, entries }, wal };
   try {
     const v3 = await openV3(start.index);
@@ -154,12 +157,17 @@ async function forceNewCluster(
     // Search the snapshot's JSON as plain text. A false match is harmless: it only selects another placeholder URL.
     isTaken: (url) => snapshot !== undefined && Buffer.from(snapshot.data).includes(url),
   });
-  logger.named("node/member/data/open-data").info("forcing restart member", {
-    "cluster-id": formatId(clusterId),
-    "local-member-id": formatId(memberId),
-    "commit-index": commit,
-    "discarded-uncommitted-entries": entries.length - committed.length,
-  });
+  logger
+    .child({ caller: "node/member/data/open-data" })
+    .info(
+      {
+        "cluster-id": formatId(clusterId),
+        "local-member-id": formatId(memberId),
+        "commit-index": commit,
+        "discarded-uncommitted-entries": entries.length - committed.length,
+      },
+      "forcing restart member",
+    );
   if (appended.length > 0) await wal.append([{ entries: appended, hardState: undefined }], true);
   return {
     snapshot,
@@ -170,11 +178,8 @@ async function forceNewCluster(
 
 async function create(bootstrap: MemberBootstrap, options: WalOptions, openV3: OpenV3): Promise<Opened> {
   const { memberId, clusterId, isNew, members } = bootstrap;
-  const log = options.logger.named("node/member/data/open-data");
-  log.info(MSG.memberStarting, {
-    "local-member-id": formatId(memberId),
-    "cluster-id": formatId(clusterId),
-  });
+  const log = options.logger.child({ caller: "node/member/data/open-data" });
+  log.info({ "local-member-id": formatId(memberId), "cluster-id": formatId(clusterId) }, MSG.memberStarting);
   const entries = isNew ? buildFoundingEntries(members) : [];
   const last = entries.at(-1);
   const hardState = last === undefined ? EMPTY_HARD_STATE : { term: last.term, vote: 0n, commit: last.index };

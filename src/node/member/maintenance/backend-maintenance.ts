@@ -1,11 +1,12 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
+
+import type { Logger } from "pino";
 import type { V3Config } from "#etcd/config/v3-config.ts";
 import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { Backend } from "#etcd/storage/backend.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { DatabaseCopy, DatabaseOperations, KvHash } from "#node/api/v3/v3-node.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
@@ -42,7 +43,7 @@ export class BackendMaintenance implements DatabaseOperations {
   constructor(options: BackendMaintenanceOptions) {
     const { replica, config, metrics, failed, logger } = options;
     this.#options = options;
-    this.#log = logger.named("node/member/maintenance/backend-maintenance");
+    this.#log = logger.child({ caller: "node/member/maintenance/backend-maintenance" });
     this.watches = new WatchHub(replica.v3.kv);
     this.#reads = new DatabaseReads(() => replica.v3);
     this.hashes = new KeyspaceHashes(() => replica.v3, this.#reads, logger);
@@ -113,13 +114,16 @@ export class BackendMaintenance implements DatabaseOperations {
     } finally {
       this.isDefragmenting = false;
     }
-    this.#log.info("finished defragment", {
-      "current-db-size-bytes": replica.v3.backend.size,
-      "current-db-size-bytes-diff": replica.v3.backend.size - before.size,
-      "current-db-size-in-use-bytes": replica.v3.backend.sizeInUse,
-      "current-db-size-in-use-bytes-diff": replica.v3.backend.sizeInUse - before.inUse,
-      took: `${(performance.now() - startedAt).toFixed(3)}ms`,
-    });
+    this.#log.info(
+      {
+        "current-db-size-bytes": replica.v3.backend.size,
+        "current-db-size-bytes-diff": replica.v3.backend.size - before.size,
+        "current-db-size-in-use-bytes": replica.v3.backend.sizeInUse,
+        "current-db-size-in-use-bytes-diff": replica.v3.backend.sizeInUse - before.inUse,
+        took: `${(performance.now() - startedAt).toFixed(3)}ms`,
+      },
+      "finished defragment",
+    );
   }
 
   /** Call before a snapshot from the leader replaces the state. @returns A function to call afterwards. */
@@ -135,7 +139,7 @@ export class BackendMaintenance implements DatabaseOperations {
       this.#compaction.begin();
       before.backend
         .close()
-        .catch((error: unknown) => this.#log.warn("failed to close the old database", { error }));
+        .catch((error: unknown) => this.#log.warn({ error }, "failed to close the old database"));
     };
   }
 
@@ -152,7 +156,7 @@ export class BackendMaintenance implements DatabaseOperations {
     try {
       await this.#options.replica.v3.backend.close();
     } catch (error) {
-      this.#log.error("failed to close the database", { error });
+      this.#log.error({ error }, "failed to close the database");
     }
   }
 

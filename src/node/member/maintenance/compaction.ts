@@ -3,8 +3,8 @@
  * (`--compaction-sleep-interval`).
  */
 
+import type { Logger } from "pino";
 import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
-import type { Logger } from "#lib/log/logger.ts";
 
 /**
  * After this many batches, a compaction waits for its hash before it continues. Running both would leave requests
@@ -44,7 +44,7 @@ export class CompactionRunner {
 
   constructor(options: CompactionOptions) {
     this.#options = options;
-    this.#log = options.logger.named("node/member/maintenance/compaction");
+    this.#log = options.logger.child({ caller: "node/member/maintenance/compaction" });
   }
 
   /**
@@ -114,11 +114,14 @@ export class CompactionRunner {
   #onFinished(): void {
     const { finishedCompactRevision, revision } = this.#options.keySpace();
     const now = performance.now();
-    this.#log.info("finished scheduled compaction", {
-      "compact-revision": finishedCompactRevision,
-      took: `${(now - this.#startedAt).toFixed(3)}ms`,
-      "current-revision": revision,
-    });
+    this.#log.info(
+      {
+        "compact-revision": finishedCompactRevision,
+        took: `${(now - this.#startedAt).toFixed(3)}ms`,
+        "current-revision": revision,
+      },
+      "finished scheduled compaction",
+    );
     this.#options.metrics.compactionFinished(now - this.#startedAt);
     this.#startedAt = now;
   }

@@ -4,9 +4,9 @@
  * `server/mvcc/kvstore_compaction.go`.
  */
 
+import type { Logger } from "pino";
 import type { V3Machine } from "#etcd/state/v3-machine.ts";
 import type { BackendView } from "#etcd/storage/backend.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import type { DatabaseReads } from "./database-reads.ts";
@@ -37,7 +37,7 @@ export class KeyspaceHashes {
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.#machine = machine;
     this.#reads = reads;
-    this.#log = logger.named("node/member/maintenance/keyspace-hashes");
+    this.#log = logger.child({ caller: "node/member/maintenance/keyspace-hashes" });
   }
 
   /** Sorted by revision. */
@@ -104,7 +104,7 @@ export class KeyspaceHashes {
     // After quorate's files were upgraded on disk, this process cannot start a thread. Skip the hash, because computing
     // it on the main thread would pause every upgraded member at the same moment.
     if (isUpgraded()) {
-      this.#log.warn("skipped a compaction's hash after an upgrade; restart this member", { revision });
+      this.#log.warn({ revision }, "skipped a compaction's hash after an upgrade; restart this member");
       return;
     }
     try {
@@ -115,16 +115,15 @@ export class KeyspaceHashes {
         view.close();
       }
     } catch (error) {
-      this.#log.warn("failed to hash the compacted revisions", { revision, error });
+      this.#log.warn({ revision, error }, "failed to hash the compacted revisions");
     }
   }
 
   #keep(hash: CompactionHash): void {
-    this.#log.info("storing new hash", {
-      hash: hash.hash,
-      revision: hash.revision,
-      "compact-revision": hash.compactRevision,
-    });
+    this.#log.info(
+      { hash: hash.hash, revision: hash.revision, "compact-revision": hash.compactRevision },
+      "storing new hash",
+    );
     const kept = [...this.#kept, hash].toSorted((a, b) => a.revision - b.revision);
     this.#kept = kept.slice(-KEPT_MAX);
   }

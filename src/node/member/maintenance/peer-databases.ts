@@ -3,10 +3,10 @@
  * while its snapshot may be sent, and while a transfer reads it.
  */
 
+import type { Logger } from "pino";
 import type { Backend, BackendView } from "#etcd/storage/backend.ts";
 import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 
 /**
@@ -27,7 +27,7 @@ export class PeerDatabases {
   readonly #held = new Map<number, Held>();
 
   constructor(logger: Logger) {
-    this.#log = logger.named("node/member/maintenance/peer-databases");
+    this.#log = logger.child({ caller: "node/member/maintenance/peer-databases" });
   }
 
   /** Pairs the backend's current state with the snapshot at `index`. */
@@ -42,7 +42,7 @@ export class PeerDatabases {
     } catch (error) {
       // Too many views are open, or no thread can be started. Raft retries the snapshot.
       if (error instanceof InvariantError) throw error;
-      this.#log.warn("cannot retain the database for a snapshot", { "snapshot-index": index, error });
+      this.#log.warn({ "snapshot-index": index, error }, "cannot retain the database for a snapshot");
     }
   }
 

@@ -5,8 +5,8 @@
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { RefusedError } from "#lib/errors.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
 import { toPlainBytes, waitForResponse } from "#wire/client/http-request.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { ServerResponse } from "node:http";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { type LogFields } from "#lib/log/logger.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import { Writer } from "#wire/proto/wire.ts";

@@ -1,8 +1,8 @@
 /** Binds every listen URL as a start would, and releases it at once. */
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
+import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { resolveListenUrls } from "#node/member/listen-names.ts";
 import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
 import { listen } from "#wire/server/listen.ts";

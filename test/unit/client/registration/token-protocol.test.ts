@@ -76,7 +76,7 @@ describe("members that bootstrap with a v2 token", () => {
         logger: {
           ...logger,
           info: (msg, fields) => {
-            logger.info(msg, fields);
+            logger.info(fields, msg);
             controller.abort();
           },
         },

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { createLimitLog } from "#discovery/service/storage-limit.ts";
-import { type LogFields, silentLogger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();

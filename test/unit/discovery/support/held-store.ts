@@ -1,9 +1,9 @@
 /** A store whose commits the test can hold back or fail. */
 
+import type { Logger } from "pino";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { tokenToKey } from "#discovery/registry/token-key.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
 export class HeldStore {

@@ -1,13 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
-import {
-  createLogger,
-  formatTimestamp,
-  LOG_LEVELS,
-  LOG_THRESHOLDS,
-  type LogThreshold,
-  nowMicroseconds,
-  silentLogger,
-} from "#lib/log/logger.ts";
+import { LOG_LEVELS, LOG_THRESHOLDS, type LogThreshold } from "#lib/log/log-entry.ts";
+import { createLogger, formatTimestamp, nowMicroseconds, silentLogger } from "#lib/log/logger.ts";
 
 function lines(level: LogThreshold = "debug") {
   const written: string[] = [];
@@ -16,7 +9,7 @@ function lines(level: LogThreshold = "debug") {
 
 test("each message is one JSON line, with etcd's fields before its own", () => {
   const { log, written } = lines();
-  log.named("http/server").info("ready", { "listen-http": ["http://127.0.0.1:1"], size: 3 });
+  log.child({ caller: "http/server" }).info({ "listen-http": ["http://127.0.0.1:1"], size: 3 }, "ready");
   const [line = ""] = written;
   expect(line).toMatch(
     /^\{"level":"info","ts":"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(?:Z|[+-]\d{4})","caller":"http\/server","msg":"ready",/,
@@ -26,12 +19,10 @@ test("each message is one JSON line, with etcd's fields before its own", () => {
 
 test("bigints and errors in fields are written as strings", () => {
   const { log, written } = lines();
-  log.error("failed", {
-    id: 2n ** 64n - 1n,
-    error: new Error("disk full"),
-    nested: { at: [1n] },
-    none: undefined,
-  });
+  log.error(
+    { id: 2n ** 64n - 1n, error: new Error("disk full"), nested: { at: [1n] }, none: undefined },
+    "failed",
+  );
   expect(JSON.parse(written[0] ?? "")).toMatchObject({
     id: "18446744073709551615",
     error: "disk full",
@@ -41,7 +32,7 @@ test("bigints and errors in fields are written as strings", () => {
 
 test("a message with newlines stays one line", () => {
   const { log, written } = lines();
-  log.warn("a\nb", { text: "c\r\nd" });
+  log.warn({ text: "c\r\nd" }, "a\nb");
   expect(written[0]?.split("\n")).toHaveLength(2);
 });
 
@@ -65,7 +56,7 @@ test("the level can change while the log is in use", () => {
   const log = createLogger(
     () => level,
     (line) => written.push(line),
-  ).named("x");
+  ).child({ caller: "x" });
   log.info("unheard");
   level = "debug";
   log.debug("heard");
@@ -74,13 +65,13 @@ test("the level can change while the log is in use", () => {
 });
 
 test("the silent logger accepts messages without throwing", () => {
-  expect(() => silentLogger.named("x").error("x")).not.toThrow();
+  expect(() => silentLogger.child({ caller: "x" }).error("x")).not.toThrow();
 });
 
 test("long text in fields and errors is truncated", () => {
   const { log, written } = lines();
   const long = "x".repeat(100_000);
-  log.warn("rejected", { host: long, error: new Error(long) });
+  log.warn({ host: long, error: new Error(long) }, "rejected");
   expect(written[0]?.length).toBeLessThan(20_000);
 });
 

@@ -1,7 +1,8 @@
 /** A listener on a port of its own, for one test. */
 
 import { onTestFinished } from "vitest";
-import { type LogFields, silentLogger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 
 export const LIMITS: ListenerLimits = {

@@ -3,11 +3,11 @@
  * a mixed cluster can serve them. Source: etcd `server/etcdserver/api/v2auth/{auth,auth_requests}.go`.
  */
 
+import type { Logger } from "pino";
 import type { Event } from "#etcd/state/v2store/event.ts";
 import { compareAsBytes, getBaseName } from "#etcd/state/v2store/path.ts";
 import { V2Error } from "#etcd/state/v2store/v2-error.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import { parseFirstJsonValue } from "../json-value.ts";
@@ -63,7 +63,7 @@ export class V2AuthStore {
     if (event instanceof V2Error) return false;
     const { value } = event.node;
     if (value !== "true" && value !== "false")
-      this.#logger.warn("internal bookkeeping value for enabled isn't valid JSON", { value });
+      this.#logger.warn({ value }, "internal bookkeeping value for enabled isn't valid JSON");
     return value === "true";
   }
 
@@ -97,7 +97,7 @@ export class V2AuthStore {
         ? new V2AuthError(409, `User ${user.user} already exists.`)
         : error;
     });
-    this.#logger.info("created a user", { "user-name": user.user });
+    this.#logger.info({ "user-name": user.user }, "created a user");
     return hashed;
   }
 
@@ -118,7 +118,7 @@ export class V2AuthStore {
       throw new V2AuthError(400, "User not updated. Use grant/revoke/password to update the user.");
     }
     await this.#write(`/users/${change.user}`, encodeUser(updated), true);
-    this.#logger.info("updated a user", { "user-name": change.user });
+    this.#logger.info({ "user-name": change.user }, "updated a user");
     return updated;
   }
 
@@ -128,7 +128,7 @@ export class V2AuthStore {
     await this.#remove(`/users/${name}`).catch((error: unknown) => {
       throw isStoreError(error, "keyNotFound") ? new V2AuthError(404, `User ${name} does not exist`) : error;
     });
-    this.#logger.info("deleted a user", { "user-name": name });
+    this.#logger.info({ "user-name": name }, "deleted a user");
   }
 
   async createRole(role: V2Role): Promise<void> {
@@ -138,7 +138,7 @@ export class V2AuthStore {
         ? new V2AuthError(409, `Role ${role.role} already exists.`)
         : error;
     });
-    this.#logger.info("created a new role", { "role-name": role.role });
+    this.#logger.info({ "role-name": role.role }, "created a new role");
   }
 
   async updateRole(change: V2Role): Promise<V2Role> {
@@ -149,7 +149,7 @@ export class V2AuthStore {
       throw new V2AuthError(400, "Role not updated. Use grant/revoke to update the role.");
     }
     await this.#write(`/roles/${change.role}`, encodeRole(updated), true);
-    this.#logger.info("updated a new role", { "role-name": change.role });
+    this.#logger.info({ "role-name": change.role }, "updated a new role");
     return updated;
   }
 
@@ -158,7 +158,7 @@ export class V2AuthStore {
     await this.#remove(`/roles/${name}`).catch((error: unknown) => {
       throw isStoreError(error, "keyNotFound") ? new V2AuthError(404, `Role ${name} doesn't exist.`) : error;
     });
-    this.#logger.info("delete a new role", { "role-name": name });
+    this.#logger.info({ "role-name": name }, "delete a new role");
   }
 
   async enable(): Promise<void> {
@@ -167,7 +167,7 @@ export class V2AuthStore {
       throw new V2AuthError(409, "No root user available, please create one");
     });
     await this.#fetchRole(V2_GUEST).catch(async () => {
-      this.#logger.info("no guest role access found; creating default", { "role-name": V2_GUEST });
+      this.#logger.info({ "role-name": V2_GUEST }, "no guest role access found; creating default");
       await this.createRole(GUEST_ROLE);
     });
     await this.#write("/enabled", "true", true);

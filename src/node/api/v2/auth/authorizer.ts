@@ -3,9 +3,9 @@
  * `server/etcdserver/api/v2http/client_auth.go`.
  */
 
+import type { Logger } from "pino";
 import { decodeBase64 } from "#lib/bytes/base64.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { ApiRequest } from "#node/api/http/request.ts";
 import type { Passwords } from "#node/api/passwords.ts";
@@ -23,7 +23,7 @@ export class Authorizer {
     this.#store = store;
     this.#passwords = passwords;
     this.#clientCertAuth = clientCertAuth;
-    this.#warn = createThrottledLog((msg, fields) => logger.warn(msg, fields));
+    this.#warn = createThrottledLog((fields, msg) => logger.warn(fields, msg));
   }
 
   /**
@@ -40,7 +40,7 @@ export class Authorizer {
       const guest = this.#store.findRole(V2_GUEST);
       // Like etcd, do not require a guest's pattern to cover the keys below a recursive request.
       const isAllowed = guest !== undefined && isAllowedByRole(guest, key, isWrite, false);
-      if (!isAllowed) this.#warn("invalid access for a guest role on key", { "role-name": V2_GUEST, key });
+      if (!isAllowed) this.#warn({ "role-name": V2_GUEST, key }, "invalid access for a guest role on key");
       return isAllowed;
     }
     const decide = (user: V2User | undefined): boolean => {
@@ -49,7 +49,7 @@ export class Authorizer {
         const role = this.#store.findRole(name);
         return role !== undefined && isAllowedByRole(role, key, isWrite, isRecursive);
       });
-      if (!isAllowed) this.#warn("invalid access for user on key", { "user-name": user.user, key });
+      if (!isAllowed) this.#warn({ "user-name": user.user, key }, "invalid access for user on key");
       return isAllowed;
     };
     const user = certified ?? this.#findUserByPassword(header, request);
@@ -63,11 +63,10 @@ export class Authorizer {
       if (found === undefined) return false;
       const isAllowed = found.roles?.includes(V2_ROOT) === true;
       if (!isAllowed) {
-        this.#warn("a user does not have root role for resource", {
-          "root-user": found.user,
-          "root-role-name": V2_ROOT,
-          "resource-path": request.path,
-        });
+        this.#warn(
+          { "root-user": found.user, "root-role-name": V2_ROOT, "resource-path": request.path },
+          "a user does not have root role for resource",
+        );
       }
       return isAllowed;
     };
@@ -84,13 +83,13 @@ export class Authorizer {
   ): V2User | undefined | Promise<V2User | undefined> {
     const credentials = parseBasicAuth(header);
     if (credentials === undefined) {
-      this.#warn("malformed basic auth encoding");
+      this.#warn({}, "malformed basic auth encoding");
       return undefined;
     }
     const user = this.#store.findUser(credentials.name);
     if (user === undefined) return undefined;
     const settle = (matches: boolean): V2User | undefined => {
-      if (!matches) this.#warn("incorrect password", { "user-name": credentials.name });
+      if (!matches) this.#warn({ "user-name": credentials.name }, "incorrect password");
       return matches ? user : undefined;
     };
     const matches = this.#passwords.matches(credentials.password, user.password, lane);

@@ -1,9 +1,9 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
 
+import type { Logger } from "pino";
 import { cleanPath } from "#etcd/state/v2store/path.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { parseParameters } from "#node/api/http/go-query.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
 import { type ApiRequest, readJsonBody } from "#node/api/http/request.ts";
@@ -95,7 +95,7 @@ export class AuthRoutes {
     if (error instanceof V2AuthError) return messageError(error.status, error.message, this.#clusterHeaders);
     if (error instanceof AuthStoreError) return v2ErrorResponse(error.error, this.#clusterHeaders);
     if (!(error instanceof ApiError) && !(error instanceof RefusedError)) throw error;
-    this.#logger.warn("unexpected v2 response error", { "internal-server-error": error.message });
+    this.#logger.warn({ "internal-server-error": error.message }, "unexpected v2 response error");
     return messageError(500, "Internal Server Error", this.#clusterHeaders);
   }
 

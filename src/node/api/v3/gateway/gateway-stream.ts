@@ -4,9 +4,9 @@
  */
 
 import type { Readable, Writable } from "node:stream";
+import type { Logger } from "pino";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { type HeaderList, JSON_HEADERS } from "#node/api/http/response.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";

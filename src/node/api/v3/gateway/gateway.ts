@@ -4,6 +4,7 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
+import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
@@ -11,7 +12,6 @@ import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { runToEnd, STEP_BYTES, type Steps } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import { JsonError } from "#node/api/http/json-splitter.ts";
 import { IncomingRequest } from "#node/api/http/request.ts";
 import { type ApiResponse, type HeaderList, plainError } from "#node/api/http/response.ts";

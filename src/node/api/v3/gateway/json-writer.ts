@@ -4,11 +4,11 @@
  */
 
 import type { Writable } from "node:stream";
+import type { Logger } from "pino";
 import type { BudgetAccount, Meter } from "#lib/limits/memory-budget.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { StepMeter } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { Logger } from "#lib/log/logger.ts";
 import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { formatMessageJson, generateJsonFragments, isShortMessage } from "./message-json.ts";
 

@@ -208,11 +208,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const { startRevision } = request;
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
     if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > STREAM_ALLOWANCE_BYTES) {
-      this.#context.warn("too many watches on this member; rejecting new ones", {
-        "remote-addr": this.#stream.call.remoteAddress,
-        "stream-bytes": this.#bytes,
-        "limit-bytes": watchBytesMax,
-      });
+      this.#context.warn(
+        {
+          "remote-addr": this.#stream.call.remoteAddress,
+          "stream-bytes": this.#bytes,
+          "limit-bytes": watchBytesMax,
+        },
+        "too many watches on this member; rejecting new ones",
+      );
       this.#rejectWatch(TOO_MANY);
       return;
     }

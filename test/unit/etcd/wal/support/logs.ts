@@ -1,9 +1,11 @@
 /** Helpers for tests that need a WAL on disk. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Logger } from "pino";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
-import { type LogFields, type Logger, silentLogger } from "#lib/log/logger.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LogLevel } from "#lib/log/logger.ts";
+import type { LogLevel } from "#lib/log/log-entry.ts";
 import { serveApi } from "./support/serve.ts";
 
 test("/config/local/log maps each of etcd's log levels to the nearest one", async () => {
