@@ -105,7 +105,7 @@ export class Supervisor implements AgentApi {
     this.setFault = local.setFault;
     this.failures = local.failures;
     this.#joinLogger = {
-      info: (msg, fields) => machine.logger.info(fields, msg),
+      info: (fields, msg) => machine.logger.info(fields, msg),
       onWait: (reason, leftMs) => (local.activity = { type: "waiting", reason, leftMs }),
     };
     this.#wait = createWaitLog(this.#joinLogger, machine.clock(signal).now);

@@ -5,7 +5,6 @@
 
 import type { Logger } from "pino";
 import { ExpiryClock } from "./expiry-clock.ts";
-import { silentLogger } from "./log/logger.ts";
 
 const TOLERANCE_MS = 1000;
 /**
@@ -14,7 +13,7 @@ const TOLERANCE_MS = 1000;
  */
 const JUMP_SETTLES_MS = 60_000;
 
-let jumpLogger = silentLogger;
+let jumpLogger: Logger | undefined;
 
 /** The process has a single instance, just as it has a single system clock. */
 export const wallClock = new ExpiryClock({
@@ -24,7 +23,7 @@ export const wallClock = new ExpiryClock({
   toleranceMs: TOLERANCE_MS,
   settlesMs: JUMP_SETTLES_MS,
   onJump: (differenceMs) =>
-    jumpLogger.warn(
+    jumpLogger?.warn(
       { "difference-ms": differenceMs, "wait-ms": JUMP_SETTLES_MS },
       "the system clock jumped; expiry of v2 keys and JWTs ignores the jump until the new time proves stable",
     ),

@@ -8,7 +8,6 @@ import type { EarlyLogger } from "#etcd/config/read-node-config.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { hideSecrets, hideUrlSecrets } from "#lib/hide-secrets.ts";
-import type { LogThreshold } from "#lib/log/log-entry.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { createLogger, createLoggerWithSink } from "#lib/log/logger.ts";
@@ -29,21 +28,18 @@ export function createEarlyLogger(): EarlyLogger {
       wording: createNodeWording(),
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
-  const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).child({
+  const logger = createLogger("info", undefined, (entry) => hideSecrets(format(entry))).child({
     caller: "etcd/config",
   });
-  return {
-    ...logger,
-    useFormat: (name) => {
-      format = select(name);
-    },
+  const useFormat = (name: string): void => {
+    format = select(name);
   };
+  return Object.assign(logger, { useFormat });
 }
 
 export class NodeLog {
+  /** Setting its `level` also changes the level of its children. */
   readonly logger: Logger;
-  /** A change takes effect from the next line. */
-  level: LogThreshold;
 
   /** @throws EnvironmentError log_file if a file cannot be opened. */
   constructor({
@@ -52,22 +48,20 @@ export class NodeLog {
     logOutputs,
     enableLogRotation = false,
   }: Pick<NodeConfig, "logLevel" | "logFormat" | "logOutputs" | "enableLogRotation">) {
-    this.level = logLevel;
-    const outputs = logOutputs.map((name) => openOutput(name, enableLogRotation));
-    const isDebug = (): boolean => this.level === "debug";
-    // Outputs with the same format get the same text, including its timestamp.
-    const groups = Map.groupBy(outputs, (output) =>
-      selectLineFormat(logFormat, output, { wording: createNodeWording(), isDebug }),
-    );
-    this.logger = createLoggerWithSink(
-      () => this.level,
-      (...line) => {
-        for (const [format, group] of groups) {
-          const text = hideUrlSecrets(format(...line));
-          if (text !== "") for (const { write } of group) write(text);
-        }
-      },
-    );
+    const isDebug = (): boolean => this.logger.isLevelEnabled("debug");
+    const outputs = logOutputs.map((name) => {
+      const output = openOutput(name, enableLogRotation);
+      return {
+        ...output,
+        format: selectLineFormat(logFormat, output, { wording: createNodeWording(), isDebug }),
+      };
+    });
+    this.logger = createLoggerWithSink(logLevel, (entry) => {
+      for (const { format, write } of outputs) {
+        const text = hideUrlSecrets(format(entry));
+        if (text !== "") write(text);
+      }
+    });
   }
 }
 

@@ -172,7 +172,7 @@ class MemberLifecycle {
       gateway: this.#openGateway(node, v3Api),
       ui: this.#openUi(node, v3Api),
       setLogLevel: (level) => {
-        this.#log.level = level;
+        this.#log.logger.level = level;
       },
       logger: this.#log.logger,
     });
@@ -193,7 +193,7 @@ class MemberLifecycle {
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
     const logger = this.#log.logger.child({ caller: "etcd/state/auth" });
-    return openAuthTokens(authToken, authTokenTtlSeconds, (msg, fields) => logger.warn(fields, msg));
+    return openAuthTokens(authToken, authTokenTtlSeconds, (fields, msg) => logger.warn(fields, msg));
   }
 
   #openV3(node: RunningNode, tokens: AuthTokens, registry: Registry): V3Api {

@@ -1,6 +1,7 @@
 /** Says why a machine waits and for how long, without repeating the line for every poll. Pure. */
 
 import { formatDuration } from "#lib/flags/flags.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 
 /**
@@ -18,7 +19,7 @@ export interface JoinClock {
 }
 
 export interface JoinLogger {
-  info(msg: string, fields: Readonly<Record<string, unknown>>): void;
+  info(fields: LogFields, msg: string): void;
   /** Receives every reason to wait, including repeats that are not logged. */
   readonly onWait?: (reason: string, leftMs?: number) => void;
 }

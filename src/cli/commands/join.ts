@@ -98,7 +98,7 @@ export const join: Command = defineCommand({
     const command = readJoinCommand({ values: { ...values, watchdog }, given, typed }, etcd, process.env);
     useNameServers(command.settings.nameServers);
     const format = selectLineFormat(values.logFormat, process.stderr, { wording: createJoinWording() });
-    const logger = createLogger("info", undefined, (...line) => hideSecrets(format(...line))).child({
+    const logger = createLogger("info", undefined, (entry) => hideSecrets(format(entry))).child({
       caller: "agent",
     });
     if (process.env[JOIN_URL_VARIABLE] && etcd.discovery.source === "etcd")

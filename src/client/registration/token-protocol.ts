@@ -52,7 +52,7 @@ export function bootstrapWithToken(
   context: RegistrationContext,
 ): Promise<InitialCluster> {
   const { token, logFields, hint } = protocol;
-  const info = (msg: string, fields: LogFields): void =>
+  const info = (fields: LogFields, msg: string): void =>
     context.logger.info({ ...logFields, ...fields }, msg);
   const self = formatId(computeMemberId(member.peerUrls, token));
   const logged = new Set<string>();

@@ -2,8 +2,7 @@
 import { styleText } from "node:util";
 import { toPrintable } from "../terminal/printable.ts";
 import { truncate } from "../truncate.ts";
-import type { LineFormat, LogFields, LogThreshold } from "./log-entry.ts";
-import { FIELD_LENGTH_MAX, toJsonSafe } from "./logger.ts";
+import { FIELD_LENGTH_MAX, type LineFormat, type LogFields, type LogThreshold } from "./log-entry.ts";
 
 /** A line as a person reads it. `error` follows the text after a colon. `hint` and `stacktrace` go below it. */
 export interface Phrase {
@@ -61,7 +60,7 @@ export function createPrettyFormat({ hasColor, wording, isDebug = () => false }:
     if (level === "warn") warnedAt.set(line, now);
     return false;
   };
-  return (ownLevel, caller, msg, fields = {}) => {
+  return ({ level: ownLevel, ts: _ts, caller, msg, ...fields }) => {
     const worded = wording?.(msg, fields, { level: ownLevel, caller });
     if (worded !== "hidden" && worded?.isBanner) return `${toPrintableLines(worded.text).join("\n")}\n`;
     const phrase: Phrase | "hidden" = worded === undefined || isDebug() ? { text: msg, fields } : worded;
@@ -86,9 +85,8 @@ export function createPrettyFormat({ hasColor, wording, isDebug = () => false }:
 
 /** Formats a field's value. A list is joined with commas, and an absent value becomes an empty string. */
 export function formatFieldValue(value: unknown): string {
-  if (value instanceof Date && !Number.isNaN(value.getTime())) return value.toISOString();
-  const safe = toJsonSafe("", Array.isArray(value) ? value.map(formatFieldValue).join(",") : value);
-  return typeof safe === "string" ? safe : (JSON.stringify(safe, toJsonSafe) ?? "");
+  if (Array.isArray(value)) return truncate(value.map(formatFieldValue).join(","), FIELD_LENGTH_MAX);
+  return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
 }
 
 /** Quotes a value that could be mistaken for several words or fields. */

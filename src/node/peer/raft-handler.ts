@@ -7,7 +7,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
@@ -43,7 +43,7 @@ export class RaftHandler {
   readonly #snapshots: SnapshotReceiver;
   readonly #budget: ByteBudget;
   readonly #clusterId: string;
-  readonly #warn: (msg: string, fields?: Readonly<Record<string, unknown>>) => void;
+  readonly #warn: LogLine;
 
   constructor(context: TransportContext, directory: PeerDirectory) {
     this.#context = context;

@@ -3,8 +3,7 @@
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { Logger } from "pino";
 import { readBody } from "#lib/bytes/body-buffer.ts";
-import type { LogFields } from "#lib/log/log-entry.ts";
-import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
 import type { ConnectTls, DialOptions } from "#wire/client/dial.ts";
@@ -45,7 +44,7 @@ export class TransportContext {
   readonly #headers: OutgoingHttpHeaders;
   readonly #advertised: readonly string[];
   /** Throttled, because streams reconnect ten times a second. */
-  readonly #warnIgnored: (msg: string, fields?: LogFields) => void;
+  readonly #warnIgnored: LogLine;
 
   constructor(options: PeerTransportOptions) {
     this.id = options.memberId;

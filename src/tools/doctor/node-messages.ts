@@ -3,17 +3,14 @@
 import type { Logger } from "pino";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { type Finding, warning } from "./finding.ts";
 
 /** Returns a logger that passes on warnings and drops all other levels. */
-export function createWarningLogger(warn: (message: string, fields: LogFields) => void): Logger {
-  const logger: Logger = {
-    ...silentLogger,
-    warn: (message, fields = {}) => warn(fields, message),
-    named: () => logger,
-  };
-  return logger;
+export function createWarningLogger(onWarning: (message: string, fields: LogFields) => void): Logger {
+  return createLoggerWithSink("warn", ({ level, ts: _ts, caller: _caller, msg, ...fields }) => {
+    if (level === "warn") onWarning(msg, fields);
+  });
 }
 
 export function toWarningFinding(message: string, { code: _code, ...fields }: LogFields): Finding {

@@ -1,6 +1,6 @@
 /** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
 
-import type { Logger } from "pino";
+import { type Logger, type LoggerOptions, pino } from "pino";
 import type { AgentContext } from "#agent/agent-context.ts";
 import type { Machine } from "#agent/machine.ts";
 import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
@@ -8,8 +8,8 @@ import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepIo } from "#agent/upkeep/run-upkeep.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { keepBackingUp } from "./backups.ts";
 import { watchReports } from "./checkers/reports-advance.ts";
 import { RETENTION_MS } from "./checkers/space-is-kept-safely.ts";
@@ -100,15 +100,20 @@ function createUpkeepIo(host: Host, process: Process, context: AgentContext, sig
 
 /** Creates a logger that fails the run on any error, because the agent only logs an error for a bug. */
 function createLogger(host: Host, process: Process): Logger {
-  const note: Logger["info"] = (msg, fields) => {
-    if (!process.isAlive) return;
-    const text = Object.values(fields ?? {}).join(" ");
-    host.note(`${msg}: ${text}`);
-    if (msg === MSG.memberFailed || msg === MSG.waitingToJoin) host.advice = text;
-    if (msg === MSG.memberFailed && fields?.["attempts"] === 3) host.world.states.add("member keeps failing");
+  // A hook sees the fields as they were passed, so a failure keeps the error's stack trace.
+  const hooks: LoggerOptions["hooks"] = {
+    logMethod(args, _method, level) {
+      if (!process.isAlive) return;
+      const [fields, msg] = (args.length === 1 ? [{}, ...args] : args) as [LogFields, string];
+      if (pino.levels.labels[level] === "error") {
+        host.world.fail(fields["error"] ?? msg);
+        return;
+      }
+      const text = Object.values(fields).join(" ");
+      host.note(`${msg}: ${text}`);
+      if (msg === MSG.memberFailed || msg === MSG.waitingToJoin) host.advice = text;
+      if (msg === MSG.memberFailed && fields["attempts"] === 3) host.world.states.add("member keeps failing");
+    },
   };
-  const error: Logger["error"] = (msg, fields) => {
-    if (process.isAlive) host.world.fail(fields?.["error"] ?? msg);
-  };
-  return { ...silentLogger, info: note, warn: note, error };
+  return pino({ hooks }, { write: () => {} });
 }

@@ -7,7 +7,7 @@ import { ROOT, read, tracked } from "./support/files.ts";
 test("every caller in the log is a folder in src, or a file there without its extension", () => {
   const callers = tracked
     .filter((file) => /^src\/.*\.ts$/.test(file))
-    .flatMap((file) => read(file).match(/(?<=(?:\)|ogger)\.named\(["`]|CALLER = ")[^"`]+/g) ?? []);
+    .flatMap((file) => read(file).match(/(?<=\.child\(\{\s+caller: ["`]|CALLER = ")[^"`]+/g) ?? []);
   expect(callers).toContain("discovery/http");
   const exists = (caller: string): boolean =>
     [caller, `${caller}.ts`].some((path) => existsSync(join(ROOT, "src", path)));

@@ -53,9 +53,9 @@ test("a change of the log level applies to the following lines", () => {
   const stderr = capture("stderr");
   const log = new NodeLog({ logLevel: "error", logOutputs: ["stderr"] });
   log.logger.info("1");
-  log.level = "debug";
+  log.logger.level = "debug";
   log.logger.debug("2");
-  log.level = "fatal";
+  log.logger.level = "fatal";
   log.logger.error("3");
   expect(messages(stderr)).toEqual(["2"]);
 });

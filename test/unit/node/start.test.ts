@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLogger } from "#lib/log/logger.ts";
 import type { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
@@ -36,7 +36,7 @@ async function start(flags: readonly string[], urls: { client?: string; peer?: s
     `--initial-advertise-peer-urls=${peerUrl}`,
     ...flags,
   );
-  const log: NodeLog = { logger: silentLogger, level: "info" };
+  const log: NodeLog = { logger: createLogger("info", () => {}) };
   const member = await startMember(config, log, new AbortController().signal);
   if ("peerUrls" in member) throw new Error("the node has become a proxy");
   onTestFinished(() => member.stop());
@@ -109,7 +109,7 @@ test("a member applies the flags of its HTTP endpoints", async () => {
   expect((await send(metricsUrl, "/metrics")).body).toContain("grpc_server_handling_seconds");
   expect((await send(metricsUrl, "/ui/keys")).status).toBe(404);
   await send(url, "/config/local/log", { method: "PUT", body: '{"Level":"DEBUG"}' });
-  expect(log.level).toBe("debug");
+  expect(log.logger.level).toBe("debug");
 });
 
 test("a member enforces the limits that its flags set", async () => {

@@ -1,4 +1,5 @@
 /** Creates the token provider that `--auth-token` and `--auth-token-ttl` select. */
+import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { JwtTokens } from "./jwt-tokens.ts";
 import { SimpleTokens } from "./simple-tokens.ts";
@@ -19,7 +20,7 @@ export interface AuthTokens {
 export function openAuthTokens(
   flag: string,
   ttlSeconds: number,
-  warn: (message: string, fields: Readonly<Record<string, unknown>>) => void,
+  warn: (fields: LogFields, message: string) => void,
 ): AuthTokens {
   const options = parseTokenFlag(flag);
   if (options.type === "jwt") {

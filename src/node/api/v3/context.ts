@@ -48,5 +48,5 @@ export interface V3Context extends Omit<V3ApiOptions, "operations">, V3Operation
   /** The open watch streams, the estimated memory of their watches, and all events sent. Each stream updates it. */
   readonly watchUsage: { streams: number; bytes: number; events: number };
   /** Logs at most one line a second, for warnings that a client can cause at will. */
-  readonly warn: (msg: string, fields: LogFields) => void;
+  readonly warn: (fields: LogFields, msg: string) => void;
 }

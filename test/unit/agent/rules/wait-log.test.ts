@@ -5,7 +5,7 @@ import { createWaitLog, type WaitLog } from "#agent/rules/wait-log.ts";
 function poll(seconds: number, field: string, step: (wait: WaitLog, nowMs: number) => void): unknown[] {
   const lines: unknown[] = [];
   let nowMs = 0;
-  const wait = createWaitLog({ info: (_msg, fields) => void lines.push(fields[field]) }, () => nowMs);
+  const wait = createWaitLog({ info: (fields) => void lines.push(fields[field]) }, () => nowMs);
   for (; nowMs < seconds * 1000; nowMs += 1000) step(wait, nowMs);
   return lines;
 }

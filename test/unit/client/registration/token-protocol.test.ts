@@ -4,6 +4,8 @@ import { connect } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { bootstrapWithToken, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { createV2Protocol } from "#client/v2/protocol.ts";
+import type { LogEntry } from "#lib/log/log-entry.ts";
+import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { createRecordingLogger } from "#test/unit/node/bootstrap/support.ts";
 import { startTokenService } from "../token-service.ts";
 
@@ -64,8 +66,12 @@ describe("members that bootstrap with a v2 token", () => {
   });
 
   test("log an unreachable service and the next retry", async () => {
-    const { logger, lines } = createRecordingLogger();
     const controller = new AbortController();
+    const lines: LogEntry[] = [];
+    const logger = createLoggerWithSink("debug", (entry) => {
+      lines.push(entry);
+      if (entry.level === "info") controller.abort();
+    });
     const service = await startTokenService(1);
     await service.close();
     const waiting = bootstrapWithToken(
@@ -73,13 +79,7 @@ describe("members that bootstrap with a v2 token", () => {
       { name: "a", peerUrls: ["http://a:2380"] },
       {
         mark: mark(),
-        logger: {
-          ...logger,
-          info: (msg, fields) => {
-            logger.info(fields, msg);
-            controller.abort();
-          },
-        },
+        logger,
         signal: controller.signal,
       },
     );

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createEchoMethods, ECHO } from "#test/unit/wire/grpc/support/echo.ts";
 import {
@@ -35,7 +35,10 @@ async function serve(): Promise<
   ServerHarness & { budget: MemoryBudget; dropped: Promise<unknown>; paths: string[] }
 > {
   const { promise: dropped, resolve: warn } = Promise.withResolvers<unknown>();
-  const budget = new MemoryBudget({ softBytes: 10_000, hardBytes: 10_000 }, { ...silentLogger, warn });
+  const budget = new MemoryBudget(
+    { softBytes: 10_000, hardBytes: 10_000 },
+    createLoggerWithSink("warn", warn),
+  );
   const paths: string[] = [];
   const fetch = async (request: Request): Promise<Response> => {
     const path = new URL(request.url).pathname;

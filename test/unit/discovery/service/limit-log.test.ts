@@ -1,7 +1,6 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { createLimitLog } from "#discovery/service/storage-limit.ts";
-import type { LogFields } from "#lib/log/log-entry.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLoggerWithSink } from "#lib/log/logger.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -10,9 +9,10 @@ beforeEach(() => {
 
 function open() {
   const lines: string[] = [];
-  const warn = (_: string, fields: LogFields = {}): void =>
-    void lines.push(`${String(fields["network"])} ${String(fields["limit"])}`);
-  return { lines, log: createLimitLog({ ...silentLogger, warn }) };
+  const logger = createLoggerWithSink("warn", ({ network, limit }) =>
+    lines.push(`${String(network)} ${String(limit)}`),
+  );
+  return { lines, log: createLimitLog(logger) };
 }
 
 test("a network is named once for each limit, and again after ten quiet minutes", () => {

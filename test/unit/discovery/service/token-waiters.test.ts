@@ -24,7 +24,7 @@ test("the log names the client whose waiter causes an eviction", () => {
   const { waiters } = open();
   for (let n = 0; n <= 2000; n++) waiters.add({ token: "a" as Token, n }, "198.51.100.1");
   expect(warn.mock.calls).toMatchObject([
-    [expect.any(String), { "remote-addr": "198.51.100.1", limit: 2000 }],
+    [{ "remote-addr": "198.51.100.1", limit: 2000 }, expect.any(String)],
   ]);
 });
 

@@ -3,6 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { createPrettyFormat } from "#lib/log/pretty-line.ts";
+import { formatLogLine } from "#test/support/format-log-line.ts";
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -20,7 +21,7 @@ test.each([
   ["console", true, /^\S+\tinfo\tmain\thello\t\{"n":1\}\n$/],
 ] as const)("--log-format %s, with isTTY %s, prints %s", (format, isTTY, expected) => {
   vi.stubEnv("NO_COLOR", "1");
-  expect(selectLineFormat(format, { isTTY })("info", "main", "hello", { n: 1 })).toMatch(expected);
+  expect(formatLogLine(selectLineFormat(format, { isTTY }), "info", "hello", { n: 1 })).toMatch(expected);
 });
 
 test.each([
@@ -31,7 +32,7 @@ test.each([
 ])("with isTTY %s, NO_COLOR=%s and TERM=%s, colour is %s", (isTTY, noColor, term, hasColor) => {
   vi.stubEnv("NO_COLOR", noColor);
   vi.stubEnv("TERM", term);
-  expect(selectLineFormat("pretty", { isTTY })("warn", "main", "x").includes("\u001b[33mWARN")).toBe(
+  expect(formatLogLine(selectLineFormat("pretty", { isTTY }), "warn", "x").includes("\u001b[33mWARN")).toBe(
     hasColor,
   );
 });
@@ -46,7 +47,7 @@ test("a readable line has a level unless it is info, quotes values with spaces, 
     until: new Date(0),
     at: { x: 1 },
   };
-  expect(maskTime(createPrettyFormat({ hasColor: false })("error", "main", "failed", fields))).toBe(
+  expect(maskTime(formatLogLine(createPrettyFormat({ hasColor: false }), "error", "failed", fields))).toBe(
     'TIME ERROR failed: one id=7 urls=a,b why="a b" until=1970-01-01T00:00:00.000Z at="{\\"x\\":1}"\n           two\n',
   );
 });
@@ -62,7 +63,7 @@ test.each(LOG_FORMATS)("on a terminal, no text forges a line or an escape in the
   fc.assert(
     fc.property(hostile, (text) => {
       const fields = { error: text, hint: text, [`k${text}`]: text, list: [text], nested: { text } };
-      const line = selectLineFormat(format, TERMINAL)("warn", "main", text, fields);
+      const line = formatLogLine(selectLineFormat(format, TERMINAL), "warn", text, fields);
       const columns = format === "console" ? line.split("\t") : [line.replaceAll("\n           ", "")];
       expect(columns.length).toBe(format === "console" ? 5 : 1);
       expect(columns.join("")).toMatch(/^[ -~]*\n$/);
@@ -74,7 +75,7 @@ test("JSON that is escaped for a terminal keeps its values", () => {
   const line = selectLineFormat("json", TERMINAL);
   fc.assert(
     fc.property(hostile, (msg) => {
-      expect(JSON.parse(line("info", "main", msg))).toMatchObject({ msg });
+      expect(JSON.parse(formatLogLine(line, "info", msg))).toMatchObject({ msg });
     }),
   );
 });
@@ -82,18 +83,18 @@ test("JSON that is escaped for a terminal keeps its values", () => {
 test("a repeated warning is printed every 30 seconds, or after a different message", () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   const line = createPrettyFormat({ hasColor: false });
-  const warns = (msg: string): boolean => line("warn", "main", msg) !== "";
+  const warns = (msg: string): boolean => formatLogLine(line, "warn", msg) !== "";
   expect(["a", "b", "a", "b"].map(warns)).toEqual([true, true, false, false]);
   clock.mockReturnValue(30_000);
   expect(["a", "a"].map(warns)).toEqual([true, false]);
-  line("info", "main", "recovered");
+  formatLogLine(line, "info", "recovered");
   expect(warns("a")).toBe(true);
 });
 
 test("the debug level also shows the lines that the readable format hides", () => {
   let isDebug = false;
   const line = createPrettyFormat({ hasColor: false, wording: () => "hidden", isDebug: () => isDebug });
-  expect(line("info", "main", "detail")).toBe("");
+  expect(formatLogLine(line, "info", "detail")).toBe("");
   isDebug = true;
-  expect(maskTime(line("info", "main", "detail"))).toBe("TIME detail\n");
+  expect(maskTime(formatLogLine(line, "info", "detail"))).toBe("TIME detail\n");
 });

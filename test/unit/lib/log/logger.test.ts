@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { LOG_LEVELS, LOG_THRESHOLDS, type LogThreshold } from "#lib/log/log-entry.ts";
-import { createLogger, formatTimestamp, nowMicroseconds, silentLogger } from "#lib/log/logger.ts";
+import { LOG_LEVELS, type LogThreshold } from "#lib/log/log-entry.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { formatTimestamp, nowMicroseconds } from "#lib/log/timestamp.ts";
 
 function lines(level: LogThreshold = "debug") {
   const written: string[] = [];
@@ -50,18 +51,35 @@ test.each(["panic", "fatal"] as const)("level %s logs only fatal messages", (lev
   expect(written.map((line) => (JSON.parse(line) as { msg: string }).msg)).toEqual(["the end"]);
 });
 
-test("the level can change while the log is in use", () => {
-  const written: string[] = [];
-  let level: LogThreshold = "error";
-  const log = createLogger(
-    () => level,
-    (line) => written.push(line),
-  ).child({ caller: "x" });
-  log.info("unheard");
-  level = "debug";
-  log.debug("heard");
+// A node's /config/local/log relies on this, and pino's documentation does not promise it.
+test("a change of the level also applies to existing child loggers", () => {
+  const { log, written } = lines("error");
+  const child = log.child({ caller: "a" }).child({ caller: "b" });
+  child.info("unheard");
+  log.level = "debug";
+  child.debug("heard");
   expect(written).toHaveLength(1);
-  expect(LOG_THRESHOLDS).toContain(level);
+});
+
+test("the child of a child logger writes only its own caller", () => {
+  const { log, written } = lines();
+  log.child({ caller: "a" }).child({ caller: "b" }).info("x");
+  expect(written[0]?.match(/"caller":"\w+"/g)).toEqual(['"caller":"b"']);
+});
+
+test("bytes are written as base64, and an object that contains itself can be logged", () => {
+  const { log, written } = lines();
+  const loop: Record<string, unknown> = {};
+  loop["self"] = loop;
+  log.info({ key: Uint8Array.of(102, 111, 111), values: [Buffer.from("bar")], loop }, "x");
+  expect(JSON.parse(written[0] ?? "")).toMatchObject({ key: "Zm9v", values: ["YmFy"], loop: { self: {} } });
+});
+
+test("a percent sign in a message is not a placeholder", () => {
+  const { log, written } = lines();
+  const msg: string = "GET /%s%d%%";
+  log.info({ n: 1 }, msg);
+  expect(JSON.parse(written[0] ?? "")).toMatchObject({ msg, n: 1 });
 });
 
 test("the silent logger accepts messages without throwing", () => {
@@ -72,7 +90,8 @@ test("long text in fields and errors is truncated", () => {
   const { log, written } = lines();
   const long = "x".repeat(100_000);
   log.warn({ host: long, error: new Error(long) }, "rejected");
-  expect(written[0]?.length).toBeLessThan(20_000);
+  log.warn({ nested: [{ bytes: Buffer.from(long) }] }, long);
+  expect(written.map((line) => line.length < 20_000)).toEqual([true, true]);
 });
 
 afterEach(() => vi.useRealTimers());

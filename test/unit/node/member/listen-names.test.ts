@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { resolveListenUrls } from "#node/member/listen-names.ts";
 
 /** RFC 5737 and RFC 3849 reserve these for examples, so this machine does not have them. */
@@ -17,7 +17,7 @@ async function resolve(
   const names = {
     addresses: () => (addresses.length > 0 ? Promise.resolve(addresses) : Promise.reject(notFound)),
   };
-  const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+  const logger = createLoggerWithSink("warn", ({ msg }) => warnings.push(msg));
   const resolved = await resolveListenUrls("--listen-peer-urls", parseUrls(urls), logger, names);
   return resolved.map(({ scheme, host, port }) => `${scheme} ${host} ${port}`);
 }

@@ -42,7 +42,7 @@ test("data that is moved aside stays whole, each time in a new data directory th
     "first",
     "second",
   ]);
-  expect(logger.warn).toHaveBeenLastCalledWith(expect.any(String), { reason: "why", to: moved[1] });
+  expect(logger.warn).toHaveBeenLastCalledWith({ reason: "why", to: moved[1] }, expect.any(String));
 });
 
 test("a separate log is moved aside on its own disk", () => {

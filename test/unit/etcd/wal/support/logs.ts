@@ -5,7 +5,7 @@ import type { Logger } from "pino";
 import type { WalOptions } from "#etcd/wal/file-wal.ts";
 import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { createLoggerWithSink, silentLogger } from "#lib/log/logger.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -47,7 +47,8 @@ export function readGoldenSegment(version: "3.4.23" | "3.5.16"): Uint8Array {
 /** Creates a logger that records its lines. */
 export function createRecordingLogger(): { readonly logger: Logger; readonly lines: [string, LogFields][] } {
   const lines: [string, LogFields][] = [];
-  const write = (msg: string, fields: LogFields = {}): void => void lines.push([msg, fields]);
-  const logger: Logger = { ...silentLogger, info: write, warn: write, error: write, named: () => logger };
+  const logger = createLoggerWithSink("info", ({ level: _level, ts: _ts, caller: _caller, msg, ...fields }) =>
+    lines.push([msg, fields]),
+  );
   return { logger, lines };
 }
