@@ -3,7 +3,6 @@ import { X509Certificate } from "node:crypto";
 import type { SecureContext } from "node:tls";
 import type { Logger } from "pino";
 import { toError } from "#lib/errors.ts";
-import { silentLogger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import {
   type AllowedNames,
@@ -30,9 +29,10 @@ export interface ClientTlsOptions {
 
 /**
  * Loads a client's TLS files, which are reloaded whenever they change.
+ * @param logger Short commands pass none, so that they need not load pino.
  * @throws EnvironmentError naming the unreadable or unusable file.
  */
-export function openClientTls(options: ClientTlsOptions, logger: Logger): ClientTls {
+export function openClientTls(options: ClientTlsOptions, logger?: Logger): ClientTls {
   const { files, trustedCaFile, skipVerification, protocol = DEFAULT_PROTOCOL } = options;
   const paths = [trustedCaFile, files?.certFile, files?.keyFile].filter((path) => path !== undefined);
   const material = loadWithReload(
@@ -125,13 +125,10 @@ export function restrictToDomain(domain: string, tls: ClientTls): ClientTls {
  * Loads the files. @throws EnvironmentError naming the unreadable or unusable file.
  */
 export function openTlsFiles({ caFile, certFile, keyFile }: TlsFiles, skipVerification = false): ClientTls {
-  return openClientTls(
-    {
-      files: certFile === "" ? undefined : { certFile, keyFile },
-      trustedCaFile: caFile === "" ? undefined : caFile,
-      skipVerification,
-      allowed: { commonNames: [], hostnames: [] },
-    },
-    silentLogger,
-  );
+  return openClientTls({
+    files: certFile === "" ? undefined : { certFile, keyFile },
+    trustedCaFile: caFile === "" ? undefined : caFile,
+    skipVerification,
+    allowed: { commonNames: [], hostnames: [] },
+  });
 }

@@ -19,12 +19,12 @@ export interface KeyPairFiles {
  * Checks that a certificate and a key are valid and belong together.
  * @throws EnvironmentError naming the file that is invalid or does not match the other.
  */
-export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger: Logger): KeyPair {
+export function checkKeyPair({ certFile, keyFile }: KeyPairFiles, pair: KeyPair, logger?: Logger): KeyPair {
   const served = parsePemCertificate(certFile, pair.cert);
   if (!served.checkPrivateKey(parsePemPrivateKey(keyFile, pair.key))) {
     throw unusableFileError(keyFile, `the key does not match the certificate in ${certFile}`);
   }
-  warnIfOutsideValidity(certFile, served, logger);
+  if (logger !== undefined) warnIfOutsideValidity(certFile, served, logger);
   return pair;
 }
 

@@ -21,7 +21,7 @@ type FileKind = "certificate" | "key";
 export function loadWithReload<T>(
   paths: readonly string[],
   make: (contents: readonly Buffer[]) => T,
-  logger: Logger,
+  logger: Logger | undefined,
   kind: FileKind = "certificate",
 ): Reloading<T> {
   const read = (): Buffer[] => paths.map((path) => readPkiFile(kind, path));
@@ -36,14 +36,14 @@ export function loadWithReload<T>(
       value = make(found);
       contents = found;
       lastProblem = "";
-      logger.info(
+      logger?.info(
         { files: paths },
         `${kind} files changed; new ${kind === "key" ? "requests" : "connections"} use them`,
       );
     } catch (error) {
       const problem = getErrorMessage(error);
       if (problem !== lastProblem) {
-        logger.error({ error: problem }, `changed ${kind} files cannot be used; the old ones stay in use`);
+        logger?.error({ error: problem }, `changed ${kind} files cannot be used; the old ones stay in use`);
       }
       lastProblem = problem;
     }
