@@ -1,11 +1,11 @@
 /** `npm run check` compiles the pure files without Node's types. This test covers what the compiler cannot see. */
 import { expect, test } from "vitest";
 import { listPureFiles } from "#scripts/pure-files.ts";
-import { findMatchingLines, listTransitiveImports } from "./support/files.ts";
+import { findMatchingLines, listWithImports } from "./support/files.ts";
 
 test("pure files and their imports take time and randomness as arguments", () => {
   const pure = listPureFiles();
   expect(pure).toContain("src/discovery/rules/cluster-rules.ts");
-  const files = [...new Set([...pure, ...listTransitiveImports(...pure)])];
+  const files = listWithImports(pure);
   expect(findMatchingLines(files, /\bMath\.random\b|\bDate\.now\b|\bnew Date\(\)|from "node:/)).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /** The source tree has no dead files. */
 import { expect, test } from "vitest";
-import { listTransitiveImports, tracked } from "./support/files.ts";
+import { listWithImports, tracked } from "./support/files.ts";
 
 const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
 /** The public API, and the files that run as a process or a worker thread, which no other file imports. */
@@ -12,6 +12,6 @@ const entryPoints = sources.filter(
 
 test("the program or a test imports every source file: delete the others", () => {
   const tests = tracked.filter((file) => file.endsWith(".test.ts"));
-  const reached = listTransitiveImports(...entryPoints, ...tests);
-  expect(sources.filter((file) => !reached.has(file) && !entryPoints.includes(file))).toEqual([]);
+  const reached = new Set(listWithImports([...entryPoints, ...tests]));
+  expect(sources.filter((file) => !reached.has(file))).toEqual([]);
 });

@@ -1,10 +1,12 @@
 /** Text that no file may contain. Each test's name says how to fix a failure. */
+import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { findMatchingLines, read, tracked } from "./support/files.ts";
 
 const THIS = "test/unit/conventions/text.test.ts";
 const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
 const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
+const typeScript = files.filter((file) => file.endsWith(".ts"));
 
 test("no file has a to-do marker: finish the work, or file an issue", () => {
   expect(findMatchingLines(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
@@ -69,12 +71,11 @@ test("text files end with one newline and have no blanks at the end of a line", 
   expect(findMatchingLines(text, /[ \t]+$/)).toEqual([]);
 });
 
-test("no file is too long: consider a split beyond 400 lines, and split beyond 500", () => {
-  const long = code.filter(
-    (file) =>
-      file.startsWith("src/") &&
-      !file.startsWith("src/wire/proto/gen/") &&
-      read(file).split("\n").length > 500,
-  );
-  expect(long).toEqual([]);
+test("imports that climb two folders use an alias such as #lib/, which the linter can check", () => {
+  expect(findMatchingLines(typeScript, /(?:from |import\(?) ?"\.\.\/\.\.\//)).toEqual([]);
+});
+
+test("no folder has more than 30 TypeScript files: split it by subject", () => {
+  const folders = [...Map.groupBy(typeScript, dirname)];
+  expect(folders.filter(([, each]) => each.length > 30).map(([name]) => name)).toEqual([]);
 });

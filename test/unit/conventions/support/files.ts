@@ -1,8 +1,7 @@
 /** The project's files according to git, for the conventions that are checked by reading text. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { listImports } from "./list-imports.ts";
+import { join, relative } from "node:path";
 
 export const ROOT = join(import.meta.dirname, "../../../..");
 
@@ -25,16 +24,13 @@ export function findMatchingLines(files: readonly string[], pattern: RegExp): st
   );
 }
 
-/** The direct and indirect imports of the given files, as paths from the root. */
-export function listTransitiveImports(...files: string[]): ReadonlySet<string> {
-  const reached = new Set<string>();
-  const visit = (from: string): void => {
-    for (const to of listImports(from, read(from))) {
-      if (reached.has(to) || !existsSync(join(ROOT, to))) continue;
-      reached.add(to);
-      visit(to);
-    }
-  };
-  for (const file of files) visit(file);
-  return reached;
+/** Asks the compiler for the given files and all that they import from the project, as paths from the root. */
+export function listWithImports(files: readonly string[]): string[] {
+  const args = ["--listFilesOnly", "--ignoreConfig", "--module", "nodenext", ...files];
+  const output = execFileSync(join(ROOT, "node_modules/.bin/tsc"), args, { cwd: ROOT, encoding: "utf8" });
+  const paths = output
+    .trim()
+    .split("\n")
+    .map((path) => relative(ROOT, path));
+  return paths.filter((path) => !path.includes("node_modules"));
 }
