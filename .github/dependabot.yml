@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /scripts/mutate/stryker]
+    directories: [/, /scripts/mutate]
     schedule: { interval: weekly }
     versioning-strategy: increase
     # A hijacked release is usually withdrawn within days.
