@@ -78,16 +78,14 @@ export class Databases {
       await backend.defragment();
       return;
     }
-    this.#files.logger
-      .child({ caller: "node/member/data/databases" })
-      .info(
-        {
-          "current-db-size-bytes": size,
-          "current-db-size-in-use-bytes": sizeInUse,
-          "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,
-        },
-        "Skipping defragmentation",
-      );
+    this.#files.logger.child({ caller: "node/member/data/databases" }).info(
+      {
+        "current-db-size-bytes": size,
+        "current-db-size-in-use-bytes": sizeInUse,
+        "experimental-bootstrap-defrag-threshold-bytes": thresholdBytes,
+      },
+      "Skipping defragmentation",
+    );
   }
 
   /**

@@ -157,17 +157,15 @@ async function forceNewCluster(
     // Search the snapshot's JSON as plain text. A false match is harmless: it only selects another placeholder URL.
     isTaken: (url) => snapshot !== undefined && Buffer.from(snapshot.data).includes(url),
   });
-  logger
-    .child({ caller: "node/member/data/open-data" })
-    .info(
-      {
-        "cluster-id": formatId(clusterId),
-        "local-member-id": formatId(memberId),
-        "commit-index": commit,
-        "discarded-uncommitted-entries": entries.length - committed.length,
-      },
-      "forcing restart member",
-    );
+  logger.child({ caller: "node/member/data/open-data" }).info(
+    {
+      "cluster-id": formatId(clusterId),
+      "local-member-id": formatId(memberId),
+      "commit-index": commit,
+      "discarded-uncommitted-entries": entries.length - committed.length,
+    },
+    "forcing restart member",
+  );
   if (appended.length > 0) await wal.append([{ entries: appended, hardState: undefined }], true);
   return {
     snapshot,

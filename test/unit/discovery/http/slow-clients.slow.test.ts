@@ -37,7 +37,7 @@ async function serve(): Promise<
   const { promise: dropped, resolve: warn } = Promise.withResolvers<unknown>();
   const budget = new MemoryBudget(
     { softBytes: 10_000, hardBytes: 10_000 },
-    createLoggerWithSink("warn", warn),
+    createLoggerWithSink("warn", ({ msg }) => warn(msg)),
   );
   const paths: string[] = [];
   const fetch = async (request: Request): Promise<Response> => {

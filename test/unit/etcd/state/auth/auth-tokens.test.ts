@@ -9,7 +9,7 @@ function openWithFlag(flag: string): {
   readonly warnings: readonly string[];
 } {
   const warnings: string[] = [];
-  const { simple, jwt } = openAuthTokens(flag, 300, (message, fields) => {
+  const { simple, jwt } = openAuthTokens(flag, 300, (fields, message) => {
     warnings.push(`${message} ${JSON.stringify(fields)}`);
   });
   return { kinds: [...(simple ? ["simple"] : []), ...(jwt ? ["jwt"] : [])], warnings };
