@@ -265,15 +265,21 @@ export class HttpClient {
   async #send(url: URL, request: RequestContent, attempt: Attempt): Promise<IncomingMessage> {
     const target = toDialTarget(url);
     const proxy = this.#options.proxyFor?.(target);
-    const path = url.pathname + url.search;
-    const headers = {
-      Host: url.host,
-      ...buildBasicAuthHeader("Authorization", url),
-      ...buildHeaders(request),
-    };
-    const options = { ...this.#options, ...attempt, target, method: request.method, path, headers };
     attempt.onRoute(proxy);
-    const outgoing = await routeRequest(url.origin, { ...options, proxy });
+    const route = routeRequest(url, { ...this.#options, ...attempt, proxy });
+    const outgoing = startRequest({
+      target,
+      method: request.method,
+      path: route.pathPrefix + url.pathname + url.search,
+      headers: {
+        Host: url.host,
+        ...buildBasicAuthHeader("Authorization", url),
+        ...buildHeaders(request),
+        ...route.headers,
+      },
+      socket: await route.connect(),
+      signal: attempt.signal,
+    });
     return finishRequest(outgoing, request.body);
   }
 }

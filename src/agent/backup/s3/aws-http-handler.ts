@@ -1,14 +1,17 @@
 /**
- * Sends the S3 library's requests, to a bucket and to STS or SSO, with our rules for trust and proxies. The library's own
- * handler reads every response without a limit.
+ * Sends the S3 library's requests, to a bucket and to STS or SSO, with the library's own handler. This file adds our rules
+ * for trust and proxies, and limits on responses, because the library would read a body of any size for any time.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
-import type { ClientRequest, IncomingMessage } from "node:http";
-import { Readable } from "node:stream";
+import type { Agent, ClientRequest, IncomingMessage } from "node:http";
+import { Agent as SecureAgent } from "node:https";
+import { addAbortSignal, PassThrough, Readable } from "node:stream";
 import type { SecureContext } from "node:tls";
-import { buildQueryString, type HttpRequest, HttpResponse } from "@smithy/core/protocols";
+import { callbackify } from "node:util";
+import { HttpRequest, type HttpResponse } from "@smithy/core/protocols";
+import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
@@ -17,8 +20,7 @@ import { loadNodeTls } from "#lib/node-tls.ts";
 import { chooseProxy, describeRoute } from "#wire/client/choose-proxy.ts";
 import { toDialTarget } from "#wire/client/dial-target.ts";
 import { explainNetworkFailure } from "#wire/client/http-client.ts";
-import { finishRequest, waitForResponse } from "#wire/client/http-request.ts";
-import { routeRequest } from "#wire/client/route-request.ts";
+import { type Route, routeRequest } from "#wire/client/route-request.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 
 /** The library passes the options of `send` on to the handler. */
@@ -47,6 +49,12 @@ const CONNECT_TIMEOUT_MS = 10_000;
  */
 const CONTINUE_TIMEOUT_MS = 1000;
 
+/** The library does not hand out the requests that it creates, so we find them through Node's diagnostics channel. */
+const requestListener = new AsyncLocalStorage<(request: ClientRequest) => void>();
+subscribe("http.client.request.created", (message) =>
+  requestListener.getStore()?.((message as { request: ClientRequest }).request),
+);
+
 export class AwsHttpHandler {
   readonly #ca: Buffer | undefined;
   readonly #stepMs: number;
@@ -59,65 +67,60 @@ export class AwsHttpHandler {
   }
 
   /** Sends a request on a new connection. @throws EnvironmentError, whose cause tells the library whether to retry. */
-  handle(request: HttpRequest, options: object = {}): Promise<{ response: HttpResponse }> {
-    return withoutGuard(() => this.#send(request, options));
-  }
-
-  async #send(request: HttpRequest, options: AwsCallOptions): Promise<{ response: HttpResponse }> {
-    const { abortSignal, downloadBytesMax, steps = 1, onResponse } = options;
-    const { protocol, hostname, port, method, headers } = request;
+  async handle(request: HttpRequest, options: object = {}): Promise<{ response: HttpResponse }> {
+    const { abortSignal, downloadBytesMax, steps = 1, onResponse }: AwsCallOptions = options;
+    const { protocol, hostname, port } = request;
     const url = new URL(`${protocol}//${hostname}${port === undefined ? "" : `:${port}`}`);
-    const target = toDialTarget(url);
-    const proxy = chooseProxy(target);
-    const query = buildQueryString(request.query);
+    const proxy = chooseProxy(toDialTarget(url));
     // We never give the library a stream to send.
-    const body = request.body as Uint8Array | string | undefined;
-
-    const limitMs = this.#stepMs * (steps + Math.floor((body?.length ?? 0) / STEP_BYTES));
-    const timeout = new AbortController();
-    const timer = new IoTimeout(limitMs, () =>
-      timeout.abort(createTimeoutError(`no complete response within ${limitMs / 1000} s`)),
-    );
-    let outgoing: ClientRequest | undefined;
+    const uploadBytes = (request.body as Uint8Array | string | undefined)?.length ?? 0;
+    const limitMs = this.#stepMs * (steps + Math.floor(uploadBytes / STEP_BYTES));
+    // The library's `requestTimeout` ends with the response's headers, and does not cancel a connection attempt.
+    const deadline = AbortSignal.timeout(limitMs);
+    const route = routeRequest(url, {
+      proxy,
+      tls: () => ({ secureContext: this.#getSecureContext() }),
+      dialTimeoutMs: CONNECT_TIMEOUT_MS,
+      signal: AbortSignal.any(abortSignal ? [deadline, abortSignal] : [deadline]),
+    });
+    const routed = HttpRequest.clone(request);
+    routed.path = route.pathPrefix + request.path;
+    Object.assign(routed.headers, route.headers);
+    const handler = new NodeHttpHandler({
+      ...createAgents(route),
+      requestTimeout: limitMs,
+      throwOnRequestTimeout: true,
+      socketTimeout: this.#stepMs,
+    });
     try {
-      outgoing = await routeRequest(url.origin, {
-        target,
-        proxy,
-        method,
-        path: query === "" ? request.path : `${request.path}?${query}`,
-        headers,
-        tls: () => ({ secureContext: this.#getSecureContext() }),
-        dialTimeoutMs: CONNECT_TIMEOUT_MS,
-        signal: AbortSignal.any(abortSignal ? [timeout.signal, abortSignal] : [timeout.signal]),
-      });
-      outgoing.setTimeout(this.#stepMs, () =>
-        timeout.abort(createTimeoutError(`no progress for ${this.#stepMs / 1000} s`)),
+      const { response } = await requestListener.run(holdBackBody(routed), () =>
+        handler.handle(routed, abortSignal && { abortSignal }),
       );
-      const incoming = await sendBody(outgoing, body);
-      const { statusCode = 0, statusMessage } = incoming;
-      if (statusCode === 407) throw new Error(`the proxy rejected the request: 407 ${statusMessage}`);
-      const head = { statusCode, headers: incoming.headers as Record<string, string> };
-      if (downloadBytesMax !== undefined && statusCode < 300) {
-        outgoing.setTimeout(0);
-        const stream = Readable.from(limitDownload(incoming, downloadBytesMax, this.#stepMs));
-        return { response: new HttpResponse({ ...head, body: stream }) };
+      const body = response.body as IncomingMessage;
+      if (response.statusCode === 407)
+        throw new Error(`the proxy rejected the request: 407 ${response.reason}`);
+      if (downloadBytesMax !== undefined && response.statusCode < 300) {
+        response.body = Readable.from(limitDownload(body.setTimeout(0), downloadBytesMax, this.#stepMs));
+        return { response };
       }
-      const bytes = await readBody(incoming, RESPONSE_BYTES_MAX);
-      outgoing.destroy();
+      const bytes = await readBody(addAbortSignal(deadline, body), RESPONSE_BYTES_MAX);
+      handler.destroy();
       onResponse?.(bytes.length);
-      return { response: new HttpResponse({ ...head, body: Readable.from([bytes]) }) };
+      response.body = Readable.from([bytes]);
+      return { response };
     } catch (error) {
-      outgoing?.destroy();
+      handler.destroy();
       abortSignal?.throwIfAborted();
-      const cause: unknown = timeout.signal.reason ?? error;
+      // The deadline's reason is a TimeoutError, which makes the library retry.
+      const cause = deadline.aborted
+        ? new Error(`no complete response within ${limitMs / 1000} s`, { cause: deadline.reason })
+        : error;
       const problem = `the request to ${url.origin}${describeRoute(proxy)} failed: ${explainNetworkFailure(cause).problem}`;
       throw new EnvironmentError("unreachable", problem, { advice: this.#advise(cause), cause });
-    } finally {
-      timer.clear();
     }
   }
 
-  /** The library calls these two methods to configure its own handler. Ours has no such settings. */
+  /** The library requires these two methods, with which its extensions could change a handler's settings. */
   updateHttpClientConfig(): void {}
 
   httpHandlerConfigs(): Record<string, never> {
@@ -139,18 +142,35 @@ export class AwsHttpHandler {
   }
 }
 
-/**
- * Sends the body and awaits the response. A large body waits for "100 Continue", because a server that rejects it
- * midway may close the connection before we have read the reason.
- */
-function sendBody(request: ClientRequest, body: Uint8Array | string | undefined): Promise<IncomingMessage> {
-  if (!request.hasHeader("expect")) return finishRequest(request, body);
-  const send = (): void => {
-    if (!request.writableEnded) request.end(body);
+/** Returns agents that connect along the route. The handler picks one by the request's protocol. */
+function createAgents(route: Route): { httpAgent: Agent; httpsAgent: SecureAgent } {
+  const connect = callbackify(route.connect);
+  const createConnection: Agent["createConnection"] = (_options, done) => {
+    if (done !== undefined) connect(done);
+    return undefined;
   };
-  const timer = setTimeout(send, CONTINUE_TIMEOUT_MS);
-  request.once("continue", send);
-  return waitForResponse(request).finally(() => clearTimeout(timer));
+  return {
+    httpAgent: Object.assign(new http.Agent(), { createConnection }),
+    httpsAgent: Object.assign(new SecureAgent(), { createConnection }),
+  };
+}
+
+/**
+ * Makes a large body wait for "100 Continue", because a server that rejects it midway may reset the connection before we
+ * have read the reason. The library only waits if it uses its own agents, which know neither proxies nor our CAs.
+ * @returns the listener that releases the body.
+ */
+function holdBackBody(request: HttpRequest): (outgoing: ClientRequest) => void {
+  if (request.headers["Expect"] === undefined) return () => undefined;
+  const content = request.body as Uint8Array;
+  const body = new PassThrough();
+  request.body = body;
+  const release = (): void => void (body.writableEnded || body.end(content));
+  return (outgoing) => {
+    if (outgoing.method === "CONNECT") return;
+    const timer = setTimeout(release, CONTINUE_TIMEOUT_MS);
+    outgoing.once("continue", release).once("close", () => clearTimeout(timer));
+  };
 }
 
 async function* limitDownload(
@@ -186,39 +206,24 @@ async function* limitDownload(
   }
 }
 
-/** Creates an error whose cause has the code ETIMEDOUT, which makes the library retry. */
-function createTimeoutError(message: string): Error {
-  return new Error(message, { cause: Object.assign(new Error(message), { code: "ETIMEDOUT" }) });
-}
-
 /** A longer response fails. Credentials take about 2 KiB. */
 const METADATA_BYTES_MAX = 64 * 1024;
 /** The library's own timeout of one second does not stop a response that keeps trickling in. */
 const RESPONSE_TIMEOUT_MS = 5000;
 
-const guarded = new AsyncLocalStorage<((error: Error) => void) | undefined>();
-
 // With NODE_USE_ENV_PROXY, the default agent would send these requests to the proxy, which would see the machine's
 // credentials or answer with its own. No other code of ours uses that agent.
 http.globalAgent = new http.Agent();
 
-subscribe("http.client.request.created", (message) => {
-  const onExceeded = guarded.getStore();
-  if (onExceeded !== undefined) limitResponse((message as { request: ClientRequest }).request, onExceeded);
-});
-
 /**
  * Runs `work`, and rejects as soon as a request for a machine's or a container's credentials or region exceeds a limit.
  * The S3 library would swallow that error, and only say that it found nothing. It sends these requests with `node:http`
- * and accepts no handler for them, so we find them through Node's diagnostics channel.
+ * and accepts no handler for them. Requests to STS have a handler, which sets its own listener and limits.
  */
 export function guardMetadataRequests<T>(work: () => Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => void guarded.run(reject, work).then(resolve, reject));
-}
-
-/** Exempts requests that have their own limits, such as those to STS. */
-function withoutGuard<T>(work: () => T): T {
-  return guarded.run(undefined, work);
+  return new Promise((resolve, reject) => {
+    requestListener.run((request) => limitResponse(request, reject), work).then(resolve, reject);
+  });
 }
 
 function limitResponse(request: ClientRequest, onExceeded: (error: Error) => void): void {

@@ -10,10 +10,13 @@ import type { Destination } from "#agent/backup/destination.ts";
 import { type AwsCallOptions, AwsHttpHandler } from "#agent/backup/s3/aws-http-handler.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { listenTcp } from "#test/unit/node/peer/support/serve.ts";
 import { collectBytes } from "../memory-destination.ts";
 import { flood, NO_KEYS, serve, stubAwsVariables, trickle } from "./fake-aws.ts";
 
 const TOO_LONG = "the response is longer than 4194304 bytes";
+/** The library sends `Expect: 100-continue` with a body of this size. */
+const LARGE = Buffer.alloc(4 * 1024 * 1024);
 const toTestHost = (url: string): string => url.replace("127.0.0.1", "aws.test");
 
 async function openBucket(listener: RequestListener, variables = {}): Promise<Destination> {
@@ -88,7 +91,34 @@ test("a download that trickles fails", async () => {
 
 test("any other response fails if it trickles, or never begins", async () => {
   await expect(fetchQuickly((_, response) => trickle(response), {})).rejects.toThrow(/ 0.1 s$/);
-  await expect(fetchQuickly(() => undefined, { steps: 100 })).rejects.toThrow("no progress for 0.1 s");
+  await expect(fetchQuickly(() => undefined, { steps: 100 })).rejects.toThrow("100 ms of inactivity");
+});
+
+test("a response that switches protocols fails", async () => {
+  const upgrade = "HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n";
+  await expect(fetchQuickly(({ socket }) => socket.write(upgrade), {})).rejects.toThrow(/ 0.1 s$/);
+});
+
+test("a large upload that the bucket rejects at once is not sent, and fails with the bucket's reason", async () => {
+  const reason = "<Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>";
+  const received = Promise.withResolvers<number>();
+  const { port } = await listenTcp((socket) => {
+    socket.once("data", () => socket.end(`HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n${reason}`));
+    socket.once("close", () => received.resolve(socket.bytesRead));
+  });
+  stubAwsVariables({ AWS_ENDPOINT_URL_S3: `http://127.0.0.1:${port}` });
+  const bucket = await openDestination("s3://bucket");
+  await expect(bucket.put("name", [LARGE])).rejects.toThrow("Access Denied");
+  expect(await received.promise).toBeLessThan(16 * 1024);
+});
+
+test("a large upload arrives completely", async () => {
+  let bytes = 0;
+  const bucket = await openBucket((request, response) =>
+    request.on("data", (chunk: Buffer) => (bytes += chunk.length)).on("end", () => response.end()),
+  );
+  await bucket.put("name", [LARGE]);
+  expect(bytes).toBe(LARGE.length);
 });
 
 test.for(["AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_CONTAINER_CREDENTIALS_FULL_URI"])(
