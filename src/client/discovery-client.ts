@@ -8,7 +8,8 @@ import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { matchesSchema, type Schema } from "#lib/schema.ts";
 import { sortCopy } from "#lib/sort-copy.ts";
-import { HttpClient, type HttpResponse } from "#wire/client/http-client.ts";
+import type { HttpResponse } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import {
   addPurgeCounts,

@@ -1,5 +1,6 @@
 /** The public API's surface, its reference page and its bundle. test/release/packages/package.test.ts uses it as a package. */
 import { cpSync, globSync, mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import * as api from "#index";
@@ -48,7 +49,8 @@ test("each error code in the API's reference is thrown with the class that it na
 
 test("the API's bundle loads only Node's own modules, and nothing that Node 18 lacks", () => {
   const bundle = read("dist/index.js");
-  expect(bundle.match(/(?:^import (?:.* from )?|\bimport\(|require\()"(?!node:)[^"]+"/gm)).toBeNull();
+  const loaded = [...bundle.matchAll(/(?:^import (?:.* from )?|\bimport\(|require\()"([^"]+)"/gm)];
+  expect(loaded.map(([, name = ""]) => name).filter((name) => !isBuiltin(name))).toEqual([]);
   const tooNew =
     /\.(?:to(?:Sorted|Reversed|Spliced)|with|withResolvers|groupBy|fromAsync|toArray|union|difference|intersection|getBuiltinModule)\(|import\.meta\.(?!url)|URL\.parse|globSync/g;
   expect(bundle.match(tooNew)).toBeNull();

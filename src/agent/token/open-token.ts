@@ -5,7 +5,7 @@ import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { SignedToken } from "#client/signed/signed-token.ts";
 import { isExpectedError, RefusedError } from "#lib/errors.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { withScope } from "../abort.ts";
 import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";

@@ -5,7 +5,8 @@ import acme from "acme-client";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { chooseProxy } from "#wire/client/choose-proxy.ts";
-import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
+import { UnreachableError } from "#wire/client/unreachable-error.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 import { type AccountBinding, HMAC_KEY_SOURCES } from "../config/account-binding.ts";
 

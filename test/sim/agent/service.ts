@@ -15,7 +15,7 @@ import {
   type Lie,
   type ServiceResponse,
 } from "#test/support/hostile/hostile-service.ts";
-import type { HttpClient } from "#wire/client/http-client.ts";
+import type { HttpClient } from "#wire/client/outside-client.ts";
 import {
   type Envelope,
   isLive,

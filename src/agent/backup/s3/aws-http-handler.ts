@@ -19,8 +19,8 @@ import { http } from "#lib/node-http.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
 import { chooseProxy, describeRoute } from "#wire/client/choose-proxy.ts";
 import { toDialTarget } from "#wire/client/dial-target.ts";
-import { explainNetworkFailure } from "#wire/client/http-client.ts";
 import { type Route, routeRequest } from "#wire/client/route-request.ts";
+import { explainNetworkFailure } from "#wire/client/unreachable-error.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
 
 /** The library passes the options of `send` on to the handler. */

@@ -9,7 +9,7 @@ import { listTokenHttpUrls, readV3 } from "#client/v3/registry.ts";
 import { must } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Environment } from "#wire/client/choose-proxy.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";

@@ -13,7 +13,7 @@ import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import { computeMemberId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { openReader } from "./open-reader.ts";

@@ -1,7 +1,7 @@
 /** The real client signs messages, and an attacker or another service replays them. */
 import { expect, test } from "vitest";
 import { SignedToken } from "#client/signed/signed-token.ts";
-import type { HttpClient } from "#wire/client/http-client.ts";
+import type { HttpClient } from "#wire/client/outside-client.ts";
 import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import {

@@ -9,7 +9,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { listenTcp } from "#test/unit/node/peer/support/serve.ts";
 import { openWire } from "#test/unit/node/peer/support/wire.ts";
 import { HandshakeAllowance } from "#wire/client/handshake-allowance.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 

@@ -3,7 +3,8 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { getFreePort } from "#test/support/ports.ts";
-import { HttpClient, UnreachableError } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
+import { UnreachableError } from "#wire/client/unreachable-error.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
 const closing: (() => unknown)[] = [];
@@ -94,6 +95,22 @@ test("credentials follow a redirect only within their origin", async () => {
   expect((await client().request(new URL("/away", url), request)).body).toBe("");
   url.username = "me";
   expect((await client().request(url, { method: "GET" })).body).toBe(`Basic ${btoa("me:")}`);
+});
+
+test("a request is sent only once, even if the connection closes without a response", async () => {
+  let count = 0;
+  const url = await serve((request) => {
+    count++;
+    request.destroy();
+  });
+  const request = client().request(url, { method: "PUT", body: "value=x", timeoutMs: 5000 });
+  expect(await catchReason(request)).toBe("the connection closed before the response was complete");
+  expect(count).toBe(1);
+});
+
+test("the values of a repeated header are joined", async () => {
+  const url = await serve((_request, response) => response.writeHead(200, { "X-A": ["1", "2"] }).end());
+  expect((await client().request(url, { method: "GET" })).headers["x-a"]).toBe("1,2");
 });
 
 describe("HttpClient explains the failure", () => {

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
-import { HttpClient } from "#wire/client/http-client.ts";
+import { HttpClient } from "#wire/client/outside-client.ts";
 import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const servers: Server[] = [];
