@@ -33,6 +33,7 @@ export class KeyspaceHashes {
   readonly #log: Logger;
   #kept: readonly CompactionHash[] = [];
   #latest = Promise.resolve();
+  #isStoring = false;
 
   constructor(machine: () => V3Machine, reads: DatabaseReads, logger: Logger) {
     this.#machine = machine;
@@ -86,9 +87,12 @@ export class KeyspaceHashes {
   /**
    * Stores a compaction's hash before its revisions are removed. `before` is the previous compact revision. Never
    * rejects.
+   *
+   * The hash is skipped while an earlier one is being computed. A member that catches up applies many compactions at
+   * once, and their hashes would take all views of the database, so that no snapshot could be saved.
    */
   onCompacted(revision: number, before: number): Promise<void> {
-    this.#latest = this.#store(revision, before);
+    if (!this.#isStoring) this.#latest = this.#store(revision, before);
     return this.#latest;
   }
 
@@ -107,6 +111,7 @@ export class KeyspaceHashes {
       this.#log.warn("skipped a compaction's hash after an upgrade; restart this member", { revision });
       return;
     }
+    this.#isStoring = true;
     try {
       const view = this.#machine().backend.takeView();
       try {
@@ -116,6 +121,8 @@ export class KeyspaceHashes {
       }
     } catch (error) {
       this.#log.warn("failed to hash the compacted revisions", { revision, error });
+    } finally {
+      this.#isStoring = false;
     }
   }
 
