@@ -6,7 +6,7 @@
 import { performance as hooks } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { type Client, identifyClient } from "./client.ts";
-import { FairUser } from "./fair-queue.ts";
+import { LaneUser } from "./lane-queue.ts";
 import { LightClientPriority } from "./light-client-priority.ts";
 import { Overhead } from "./overhead.ts";
 import { type AddressState, TurnOrder } from "./turn-order.ts";
@@ -236,9 +236,7 @@ class Scheduler {
 
   #recordCharge(lane: Lane, now: number, ms: number): void {
     const { client } = lane;
-    // Cap the lane's charge too. All other lanes of the address would get as much time first, so with 100 connections,
-    // a garbage collection would stall one of them for a second.
-    client.lanes.charge(lane, Math.min(ms, CHARGE_MS_MAX / (client.lanes.size + 1)));
+    client.lanes.charge(lane, ms);
     this.#order.charge(client, ms);
     this.#priority.recordWork(client.usage, now, ms);
     this.stats.usedMs += ms;
@@ -285,7 +283,7 @@ export const schedulerStats: Readonly<Record<"waiting" | "refused" | "usedMs", n
 const awaited = new WeakSet<Work>();
 
 /** One connection's queue of work. Work must catch its own exceptions, because it may run later. */
-export class Lane extends FairUser {
+export class Lane extends LaneUser {
   readonly #client: Client;
   /**
    * New work and the later slices of long work have separate queues, which alternate so that neither has to wait until

@@ -1,10 +1,11 @@
 /**
  * Decides whose turn is next. It picks the waiting network that has used the least time, then the address in that
- * network that has used the least, and then that address's lane that has used the least. A client therefore gains no
+ * network that has used the least, and then the next lane in that address's round. A client therefore gains no
  * time by using more addresses or connections. Pure.
  */
 import type { Client } from "./client.ts";
 import { FairQueue, FairUser } from "./fair-queue.ts";
+import { LaneQueue, type LaneUser } from "./lane-queue.ts";
 import { AddressUsage, NetworkUsage } from "./light-client-priority.ts";
 
 /**
@@ -32,7 +33,7 @@ const UDP_EARNED_PART = 1 / 2;
 /** The UDP client is never further ahead of its third, or further behind it, than this. */
 const UDP_BALANCE_MS_MAX = 20;
 
-class NetworkState<Lane extends FairUser> extends FairUser {
+class NetworkState<Lane extends LaneUser> extends FairUser {
   /** The addresses that have waiting work. */
   readonly addresses = new FairQueue<AddressState<Lane>>();
   readonly usage: NetworkUsage;
@@ -45,10 +46,10 @@ class NetworkState<Lane extends FairUser> extends FairUser {
   }
 }
 
-export class AddressState<Lane extends FairUser> extends FairUser {
+export class AddressState<Lane extends LaneUser> extends FairUser {
   readonly network: NetworkState<Lane>;
   /** The lanes that have waiting work. */
-  readonly lanes = new FairQueue<Lane>();
+  readonly lanes = new LaneQueue<Lane>();
   readonly usage: AddressUsage;
   /** The waiting pieces of work in all lanes. */
   pieces = 0;
@@ -64,7 +65,7 @@ export class AddressState<Lane extends FairUser> extends FairUser {
   }
 }
 
-export class TurnOrder<Lane extends FairUser> {
+export class TurnOrder<Lane extends LaneUser> {
   /**
    * New networks are trusted, because a booting member usually comes from a new network, and an attacker cannot invent
    * networks.

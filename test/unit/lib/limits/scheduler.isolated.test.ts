@@ -111,6 +111,67 @@ test("one pause of the process does not stall one of a client's 100 busy connect
   expect(log.indexOf(0, 1)).toBeLessThan(200);
 });
 
+test("equal connections of one address wait for about one round, however unevenly their time is measured", async () => {
+  const address = newAddress();
+  let served = 0;
+  let longestWait = 0;
+  for (let n = 0; n < 100; n++) {
+    const lane = new Lane(address);
+    const request = (): void => {
+      const before = served;
+      lane.runLater(() => {
+        // Now and then, another process takes the core.
+        now += ++served % 37 === 0 ? 4 : 0.25;
+        if (before > 200) longestWait = Math.max(longestWait, served - before);
+        if (served < 3000) request();
+      });
+    };
+    request();
+  }
+  await idle();
+  expect(longestWait).toBeLessThanOrEqual(110);
+});
+
+test("a modest connection goes before 50 greedy ones at the same address", async () => {
+  const address = newAddress();
+  const modest = new Lane(address);
+  modest.runLater(() => (now += 0.1));
+  await idle();
+  let served = 0;
+  const waits: number[] = [];
+  for (let n = 0; n < 50; n++) {
+    const lane = new Lane(address);
+    for (let piece = 0; piece < 10; piece++)
+      lane.runLater(() => {
+        now += 5;
+        const before = ++served;
+        if (served % 60 !== 0) return;
+        modest.runLater(() => {
+          now += 0.1;
+          waits.push(served - before);
+        });
+      });
+  }
+  await idle();
+  expect(waits).toEqual([0, 0, 0, 0, 0, 0, 0, 0]);
+});
+
+test("a client that keeps reconnecting does not starve another connection of its address", async () => {
+  const address = newAddress();
+  const log: string[] = [];
+  const connect = (): void =>
+    new Lane(address).runLater(() => {
+      now += 0.1;
+      if (log.push("new") < 1000) connect();
+    });
+  for (let n = 0; n < 20; n++) connect();
+  const old = new Lane(address);
+  old.charge(50);
+  old.runLater(() => log.push("old"));
+  await idle();
+  expect(log.indexOf("old")).toBeLessThan(50);
+});
+
 test("one pause of the process does not put a network far behind 50 busy ones", async () => {
   const log: string[] = [];
   const enqueue = (lane: Lane, name: string, ms: number): void =>
