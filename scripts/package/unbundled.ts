@@ -9,7 +9,6 @@ export const UNBUNDLED: readonly string[] = [
   "@node-rs/crc32",
   "better-sqlite3",
   "jose",
-  "marked",
   "yaml",
 ];
 

@@ -5,7 +5,7 @@
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
-import { DOCUMENTS, toPageName } from "#wire/web/documents.ts";
+import { getDocuments, toPageName } from "#wire/web/documents.ts";
 import { CALLOUT_MARKER, parseOutline } from "#wire/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
@@ -26,7 +26,7 @@ export const docs = defineCommand({
   help: HELP,
   examples: ["quorate docs cluster/lost-quorum | less", "quorate docs cluster/by-hand add-a-member"],
   argumentsMax: 2,
-  argumentWords: [...DOCUMENTS.keys()].filter((page) => page !== ""),
+  argumentWords: [...getDocuments().keys()].filter((page) => page !== ""),
   async run(_values, [page = "", section]) {
     return printHelp(await renderDocsPage(toPageName(page.replace(/^docs\//, "")), section));
   },
@@ -37,10 +37,10 @@ export const docs = defineCommand({
  * @throws UsageError for an unknown page or section.
  */
 export async function renderDocsPage(page: string, section?: string): Promise<string> {
-  const source = DOCUMENTS.get(page);
+  const source = getDocuments().get(page);
   if (source === undefined) {
-    const near = [...DOCUMENTS.keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
-    const hint = near === "" ? suggestName("", page, DOCUMENTS.keys()) : `did you mean ${near}?`;
+    const near = [...getDocuments().keys()].filter((name) => name.endsWith(`/${page}`)).join(" or ");
+    const hint = near === "" ? suggestName("", page, getDocuments().keys()) : `did you mean ${near}?`;
     throw new UsageError(`there is no page ${JSON.stringify(page)}`, {
       advice: hint ?? "`quorate docs` lists the pages",
     });
@@ -72,7 +72,9 @@ function withCommands(markdown: string, page: string): string {
       /!?\[([^\]]+)\]\((?!\w+:)([^)#]*)#?([^)]*)\)/g,
       (_link, text: string, file: string, anchor: string) => {
         const target = toPageName(posix.join(posix.dirname(page), file));
-        return DOCUMENTS.has(target) ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)` : text;
+        return getDocuments().has(target)
+          ? `${text} (\`${`quorate docs ${target} ${anchor}`.trim()}\`)`
+          : text;
       },
     );
 }

@@ -26,6 +26,7 @@ import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
+import { readAssets } from "#wire/web/assets.ts";
 import { type Command, printHelp } from "../support/command.ts";
 import { formatManual } from "../support/manual.ts";
 import { endBySignal, logSignal, waitForStopSignal } from "../support/stop-signal.ts";
@@ -68,6 +69,8 @@ export const node: Command = {
     const config = readConfig(argv, early);
     for (const warning of warnings) early.warn(warning);
     if (typeof config === "number") return config;
+    // Read these before the bootstrap, which can wait for days.
+    readAssets();
     useNameServers(config.nameServers);
     let log: NodeLog;
     try {

@@ -15,7 +15,6 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { diagnose } from "#tools/doctor/diagnose.ts";
 import { chooseClusterState, listMachines, type MachineRow } from "#tools/doctor/summarize-cluster.ts";
 import { isServed, locateFolder, sendControlRequest } from "#tools/up/control-socket.ts";
 import type { ClusterFolder } from "#tools/up/folder.ts";
@@ -137,6 +136,8 @@ async function showToken(url: string, values: FlagValues<MergedGroups<typeof FLA
   if ((values.cert === "") !== (values.key === ""))
     throw new UsageError("--cert and --key must be set together");
   const subject = { tokenUrls: [url], domains: [], endpoints: [], dataDirs: [], nodes: [], services: [] };
+  // Only this case needs doctor, which brings the DNS library and much of the agent.
+  const { diagnose } = await import("#tools/doctor/diagnose.ts");
   const sections = await diagnose(subject, {
     tls: { caFile: values.cacert, certFile: values.cert, keyFile: values.key },
     peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },

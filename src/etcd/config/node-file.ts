@@ -4,7 +4,6 @@
  * --config-file`.
  */
 
-import { createRequire } from "node:module";
 import { must, unreachable } from "#lib/assert.ts";
 import { formatProblem, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { type Flag, type FlagTable, text, type ValueType } from "#lib/flags/flags.ts";
@@ -12,6 +11,7 @@ import { goList } from "#lib/flags/go-values.ts";
 import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
 import type { LogNote } from "./etcd-dialect.ts";
+import { loadYaml } from "./load-yaml.ts";
 import { NODE_FLAGS } from "./node-flags.ts";
 
 export interface FileSettings {
@@ -147,10 +147,8 @@ function describeUnknownKey(key: string, section: Section): LogNote {
 const ALIASES_MAX = 100;
 
 function parseYaml(content: string): ReadonlyMap<string, unknown> {
-  // The YAML parser is loaded on demand, because it is larger than the rest of this module.
-  const { parseDocument } = createRequire(import.meta.url)("yaml") as typeof import("yaml");
   // etcd's library reads YAML 1.1: `yes` and `on` are booleans. Big integers stay exact until they are checked.
-  const document = parseDocument(content, {
+  const document = loadYaml().parseDocument(content, {
     version: "1.1",
     uniqueKeys: false,
     intAsBigInt: true,

@@ -20,7 +20,6 @@ import {
   type FoundingPeers,
 } from "./diagnose-cluster.ts";
 import { diagnoseJoinUrl } from "./diagnose-join-url.ts";
-import { diagnoseNode } from "./diagnose-node.ts";
 import {
   diagnoseLocalService,
   diagnoseService,
@@ -74,6 +73,8 @@ export async function diagnose(
     const own = node.config?.nameServers ?? [];
     const nameServers = own.length > 0 ? own : (options.nameServers ?? []);
     useNameServers(nameServers);
+    // Only a node's dry run needs the agent and its HTTP server.
+    const { diagnoseNode } = await import("./diagnose-node.ts");
     sections.push(...(await diagnoseNode(node, earlier, { ...options, nameServers })));
   }
   useNameServers(options.nameServers ?? []);

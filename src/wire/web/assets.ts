@@ -21,8 +21,18 @@ export interface Asset {
   readonly body: Uint8Array<ArrayBuffer>;
 }
 
-/** The files are read when this module loads, so that an upgrade cannot change them under a running process. */
-const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(FOLDER).map((file) => {
+let assets: ReadonlyMap<string, Asset> | undefined;
+
+/**
+ * Reads the files once, and returns them by name. A server calls this at its start, because its pages need their own
+ * version's style sheets even after an upgrade.
+ */
+export function readAssets(): ReadonlyMap<string, Asset> {
+  assets ??= new Map(readdirSync(FOLDER).map((file) => [file, readAsset(file)]));
+  return assets;
+}
+
+function readAsset(file: string): Asset {
   const body = new Uint8Array(readFileSync(join(FOLDER, file)));
   const hash = createHash("sha256").update(body).digest("hex").slice(0, 8);
   const { name, ext } = parse(file);
@@ -31,18 +41,15 @@ const ASSETS: readonly (readonly [name: string, asset: Asset])[] = readdirSync(F
     "Cache-Control": "public, max-age=31536000, immutable",
     "X-Content-Type-Options": "nosniff",
   };
-  return [file, { hashedName: `${name}.${hash}${ext}`, headers, body }];
-});
+  return { hashedName: `${name}.${hash}${ext}`, headers, body };
+}
 
 /** Returns the hashed name of a file in `public/`. */
 export function getAssetName(file: string): string {
-  return must(
-    ASSETS.find(([name]) => name === file),
-    () => `there is no public/${file}`,
-  )[1].hashedName;
+  return must(readAssets().get(file), () => `there is no public/${file}`).hashedName;
 }
 
 /** Looks up an asset by its hashed name. Returns undefined for an unknown name or an outdated hash. */
 export function findAsset(hashedName: string): Asset | undefined {
-  return ASSETS.find(([, asset]) => asset.hashedName === hashedName)?.[1];
+  return [...readAssets().values()].find((asset) => asset.hashedName === hashedName);
 }

@@ -2,10 +2,10 @@
 
 import { posix } from "node:path";
 import { html, raw } from "hono/html";
-import type { Tokens } from "marked";
+import { Marked, type Tokens } from "marked";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { copyable, type Markup } from "./components.ts";
-import { DOCUMENTS, loadMarked, PICTURES, toPageName } from "./documents.ts";
+import { getDocuments, getPictures, toPageName } from "./documents.ts";
 import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
 import { getRelativeRoot, type Link, type PageContent, renderPageResponse } from "./page.ts";
 import { SEARCH, SearchPage, searchForm } from "./search-page.ts";
@@ -41,6 +41,8 @@ export class Documentation {
   readonly #base: string;
   readonly #cache = new Map<string, Promise<CachedPage>>();
   readonly #search = new SearchPage();
+  /** This reads the documents too, so no file is read after the constructor. */
+  readonly #pictures = getPictures();
 
   /** @param links The site's navigation. @param base The path of the site's home page, with a trailing slash. */
   constructor(links: readonly Link[], base: string) {
@@ -58,7 +60,7 @@ export class Documentation {
     const prefix = this.#base + FOLDER;
     if (!path.startsWith(prefix)) return redirect(root + FOLDER);
     const name = path.slice(prefix.length);
-    const picture = PICTURES.get(name);
+    const picture = this.#pictures.get(name);
     if (picture !== undefined) {
       const type = name.endsWith(".svg") ? "image/svg+xml" : "image/png";
       return new Response(picture, { headers: { ...PICTURE_HEADERS, "Content-Type": type } });
@@ -71,10 +73,10 @@ export class Documentation {
 
     if (name.endsWith(".md")) {
       const page = toPageName(name);
-      return redirect(root + FOLDER + (DOCUMENTS.has(page) ? page : INDEX));
+      return redirect(root + FOLDER + (getDocuments().has(page) ? page : INDEX));
     }
 
-    const found = DOCUMENTS.has(name) ? name : undefined;
+    const found = getDocuments().has(name) ? name : undefined;
     // A 404 page depends only on its root, so unknown paths cannot fill the cache.
     const key = found ?? root;
     const cached = this.#cache.get(key) ?? this.#render(found, root);
@@ -112,7 +114,7 @@ function redirect(location: string): Response {
 
 /** Reads the index, where each section lists its pages. */
 function readChapters(): Chapter[] {
-  const [, ...sections] = (DOCUMENTS.get(INDEX)?.toString() ?? "").split(CHAPTER_HEADING);
+  const [, ...sections] = (getDocuments().get(INDEX)?.toString() ?? "").split(CHAPTER_HEADING);
   return sections.map((section) => ({
     title: section.slice(0, section.indexOf("\n")),
     pages: [...section.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, text = "", file = ""]) => [
@@ -151,16 +153,16 @@ function missingPage(folder: string): PageContent {
 }
 
 async function renderContent(name: string, folder: string): Promise<PageContent> {
-  const source = DOCUMENTS.get(name)?.toString() ?? "";
+  const source = getDocuments().get(name)?.toString() ?? "";
   // The navigation already lists the index's chapters, so the front page shows only the introduction.
   const [shown = ""] = name === INDEX ? source.split(CHAPTER_HEADING, 1) : [source];
   const { content, parts } = await renderMarkdown(shown, (target) => {
     if (/^https?:/.test(target)) return target;
     const [path = "", anchor] = target.split("#");
     const file = posix.join(posix.dirname(name), path);
-    if (PICTURES.has(file)) return folder + file;
+    if (getPictures().has(file)) return folder + file;
     const page = path === "" ? name : toPageName(file);
-    return DOCUMENTS.has(page) ? folder + page + (anchor === undefined ? "" : `#${anchor}`) : undefined;
+    return getDocuments().has(page) ? folder + page + (anchor === undefined ? "" : `#${anchor}`) : undefined;
   });
   return {
     title: parts[0]?.title ?? name,
@@ -193,7 +195,6 @@ export async function renderMarkdown(
   source: string,
   resolveUrl: (target: string) => string | undefined,
 ): Promise<RenderedMarkdown> {
-  const { Marked } = await loadMarked();
   const { tokens, parts } = await parseOutline(source);
   const marked = new Marked({
     renderer: {

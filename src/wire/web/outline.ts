@@ -1,9 +1,8 @@
 /** Parses a Markdown document into the parts that a link can lead to: sections, and table rows that define a name. */
 
-import type { Lexer as MarkedLexer, MarkedToken, Token, Tokens } from "marked";
+import { Lexer, Marked, type MarkedToken, type Token, type Tokens } from "marked";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import { loadMarked } from "./documents.ts";
 
 /** The first line of a quotation that GitHub shows as a callout, such as `[!WARNING]`. */
 export const CALLOUT_MARKER = /\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]\s*/;
@@ -31,15 +30,14 @@ export interface Outline {
 }
 
 /** Parses a document. Other work can run between the blocks of a long document. */
-export async function parseOutline(source: string): Promise<Outline> {
-  const { Lexer, Marked } = await loadMarked();
+export function parseOutline(source: string): Outline | Promise<Outline> {
   // Bare URLs are examples, such as a default listen address, so they do not become links.
   const lexer = new Lexer(new Marked({ tokenizer: { url: () => undefined } }).defaults);
   return ownLane.runInSlices(parse(lexer, source));
 }
 
 /** Like `Lexer.lex`, with one step for the text of each block. */
-function* parse(lexer: MarkedLexer, source: string): Steps<Outline> {
+function* parse(lexer: Lexer, source: string): Steps<Outline> {
   const tokens = lexer.blockTokens(source.replaceAll(/\r\n?/g, "\n"), lexer.tokens);
   for (const inline of lexer.inlineQueue) {
     yield;

@@ -5,7 +5,7 @@ import MiniSearch from "minisearch";
 import { must } from "#lib/assert.ts";
 import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
 import type { Markup } from "./components.ts";
-import { DOCUMENTS } from "./documents.ts";
+import { getDocuments } from "./documents.ts";
 import { type OutlinePart, parseOutline } from "./outline.ts";
 import type { PageContent } from "./page.ts";
 import { expandCompoundTerm, extractSearchTerms, SEARCH_WORD } from "./search-terms.ts";
@@ -45,7 +45,7 @@ export class SearchPage {
   }
 
   async #find(query: string, lane: Lane): Promise<SearchHit[]> {
-    this.#index ??= SearchIndex.build(DOCUMENTS);
+    this.#index ??= SearchIndex.build(getDocuments());
     const index = await this.#index;
     this.#expiry ??= setTimeout(() => {
       this.#index = undefined;

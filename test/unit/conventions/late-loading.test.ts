@@ -4,7 +4,7 @@ import { findMatchingLines, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
-  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|resize\.ts))/;
+  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|(?:resize|status)\.ts))/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [
@@ -19,7 +19,7 @@ const AT_START = [
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
-  "src/etcd/config/node-file.ts",
+  "src/etcd/config/load-yaml.ts",
   "src/etcd/state/auth/bcrypt.ts",
   "src/etcd/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
@@ -28,18 +28,18 @@ const AT_START = [
   "src/wire/pki/revocation.ts",
   "src/wire/pki/self-signed.ts",
   "src/wire/web/assets.ts",
-  "src/wire/web/documents.ts",
 ];
 
 /**
  * These files are allowed too: `startThread` itself, and `up` and `join`, which start whole processes and report it if
- * a start fails.
+ * a start fails, and the documentation, which `LazyDocumentation` only reads before an upgrade.
  */
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
   "src/tools/up/local-supervisor.ts",
   "src/tools/up/private-network.ts",
   "src/lib/start-thread.ts",
+  "src/wire/web/documents.ts",
 ];
 
 const LOADS =

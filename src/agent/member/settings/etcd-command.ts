@@ -2,11 +2,11 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { isMap, parseDocument, stringify } from "yaml";
 import type { JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isSigned, requireJoinUrl } from "#client/signed/join-url.ts";
 import { AGENT_FLAG_NAMES } from "#etcd/config/agent-only.ts";
 import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
+import { loadYaml } from "#etcd/config/load-yaml.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { FILE_KEYS } from "#etcd/config/node-file.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
@@ -291,7 +291,7 @@ export class EtcdCommand {
   readSetting(name: string): string {
     if (this.#file === undefined) return this.#readFlag(name);
     const value: unknown = getFileSetting(this.#file, name) ?? "";
-    return typeof value === "string" ? value : stringify(value, YAML).trim();
+    return typeof value === "string" ? value : loadYaml().stringify(value, YAML).trim();
   }
 
   #readFlag(name: string): string {
@@ -315,7 +315,7 @@ export class EtcdCommand {
   #editFile(keeps: (name: string) => boolean, settings: SuppliedSettings): string | undefined {
     if (this.#file === undefined) return undefined;
     const kept = new Map([...this.#file].filter(([key]) => keeps(key)));
-    return stringify(Object.fromEntries(addFileSettings(kept, settings)), YAML);
+    return loadYaml().stringify(Object.fromEntries(addFileSettings(kept, settings)), YAML);
   }
 }
 
@@ -375,6 +375,7 @@ function splitArguments(argv: readonly string[]): readonly Argument[] {
 }
 
 function parseFile(path: string, text: string): EtcdFile {
+  const { isMap, parseDocument } = loadYaml();
   const document = parseDocument(text, YAML);
   const problem =
     document.errors[0]?.message.split("\n")[0] ?? (isMap(document.contents) ? "" : "expected KEY: VALUE");

@@ -9,9 +9,10 @@ import { findProgram } from "#lib/files/find-program.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import type { MemberChange } from "#wire/discovery/token-status.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { readAssets } from "#wire/web/assets.ts";
 import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#wire/web/components.ts";
-import { Documentation } from "#wire/web/documentation.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
+import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
 import {
   errorPage,
   getRelativeRoot,
@@ -64,12 +65,13 @@ export interface KeyLookup {
 export class BrowserPages {
   readonly #services: HttpServices;
   readonly #streams: EventStreams;
-  readonly #documentation = new Documentation(LINKS, "/");
+  readonly #documentation = new LazyDocumentation(LINKS, "/");
   readonly #isInstalled = findProgram("quorate") !== undefined;
   readonly checkHealth: HealthCheck;
   readonly #statusPage: ReturnType<typeof createStatusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
+    readAssets();
     this.checkHealth = health;
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;

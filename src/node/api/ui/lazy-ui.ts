@@ -7,9 +7,6 @@ import { sendResponse } from "../http/send.ts";
 import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import type { Ui, UiOptions } from "./ui.ts";
 import type { V2Access } from "./v2-keys.ts";
-// oxlint-disable import/no-unassigned-import -- These read the pages' files now, before an upgrade can replace them.
-import "#wire/web/assets.ts";
-import "#wire/web/documents.ts";
 
 /** A longer URL is rejected before it is parsed. */
 const URL_LENGTH_MAX = 40_000;

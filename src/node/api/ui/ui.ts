@@ -15,8 +15,8 @@ import { forgetRequest } from "#wire/server/held-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#wire/web/components.ts";
-import { Documentation } from "#wire/web/documentation.ts";
 import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
+import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
 import {
   errorPage,
   getRelativeRoot,
@@ -140,7 +140,7 @@ export class Ui {
       const asset = findAsset(c.req.param("name"));
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
-    const documentation = new Documentation(this.#links, UI_PREFIX);
+    const documentation = new LazyDocumentation(this.#links, UI_PREFIX);
     app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, getLane(c.env.incoming)));
     app.notFound((c) =>
       this.#sendPage(c, notFoundPage(getRelativeRoot(c.req.url, UI_PREFIX)), { status: 404 }),

@@ -1,10 +1,11 @@
 /** Access to YAML documents whose shape is not known. */
-import { parseAllDocuments } from "yaml";
+import { loadYaml } from "#etcd/config/load-yaml.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { notUnderstoodError } from "./launch.ts";
 
 /** Parses all documents that are not empty. @throws RefusedError for invalid YAML. */
 export function readDocuments(text: string): readonly unknown[] {
+  const { parseAllDocuments } = loadYaml();
   try {
     return parseAllDocuments(text, { merge: true, uniqueKeys: false, logLevel: "error" })
       .map((document): unknown => {

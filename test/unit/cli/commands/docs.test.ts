@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { renderDocsPage } from "#cli/commands/docs.ts";
-import { DOCUMENTS } from "#wire/web/documents.ts";
+import { getDocuments } from "#wire/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
   const text = await renderDocsPage("cluster/by-hand", "run-under-systemd");
@@ -12,7 +12,7 @@ test("a section ends at the next heading of its level, not at a comment in its c
 test("the index has a command for every page", async () => {
   const index = await renderDocsPage("");
   expect(
-    [...DOCUMENTS.keys()].filter((page) => page !== "" && !index.includes(`\`quorate docs ${page}\``)),
+    [...getDocuments().keys()].filter((page) => page !== "" && !index.includes(`\`quorate docs ${page}\``)),
   ).toEqual([]);
 });
 
@@ -21,7 +21,7 @@ test("a callout has a plain title instead of GitHub's marker", async () => {
 });
 
 test("no page is printed with a test's comment, a callout's marker or a relative link", async () => {
-  for (const page of DOCUMENTS.keys())
+  for (const page of getDocuments().keys())
     expect(await renderDocsPage(page)).not.toMatch(/<!--|\]\([\w./-]+\.md|not typed:|\[![A-Z]+\]/);
 });
 

@@ -8,6 +8,9 @@ import { WebSocket } from "ws";
 import { getFreePort } from "#test/support/ports.ts";
 import { ROOT } from "#test/unit/cli/support/command.ts";
 import { startInFolder } from "#test/unit/cli/support/start-in-folder.ts";
+import { getAssetName } from "#wire/web/assets.ts";
+
+const NEEDS_RESTART = /^503 .*The documentation needs a restart/s;
 
 /** Installs the built program in a new folder and starts it there. Returns the folder of the installation. */
 async function startInstalled(args: readonly string[], line = "ready to serve"): Promise<string> {
@@ -62,7 +65,7 @@ async function request(url: string, body?: object): Promise<string> {
 
 /** Uses each feature whose code a node evaluates on demand. */
 async function expectFullService(url: string): Promise<void> {
-  for (const path of ["/ui/", "/ui/docs/reference/node", "/ui/docs/search?q=token", "/metrics"])
+  for (const path of ["/ui/", `/ui/assets/${getAssetName("page.css")}`, "/metrics"])
     expect(await request(url + path)).toMatch(/^200 /);
   const socket = new WebSocket(`${url}/v3/watch`);
   await once(socket, "open");
@@ -84,12 +87,16 @@ async function expectFullService(url: string): Promise<void> {
 
 test("a node whose files are replaced keeps working, and runs no code of the new version", async () => {
   const { url, installed } = await startNode(["--name=alone"]);
+  expect(await request(`${url}/ui/docs/`)).toMatch(/^200 /);
+  rmSync(join(installed, "docs"), { recursive: true });
   rmSync(join(installed, "node_modules"));
   for (const file of globSync(join(installed, "dist/*")))
     writeFileSync(file, 'process.kill(process.pid, "SIGKILL");');
   // The health check fails if its read takes more than a second.
   await expect.poll(() => request(`${url}/health`)).toMatch(/^200 /);
   await expectFullService(url);
+  for (const path of ["reference/node", "search?q=token", "images/bench-new.svg"])
+    expect(await request(`${url}/ui/docs/${path}`)).toMatch(/^200 /);
 });
 
 test("a service and a waiting node whose files are removed form a cluster and keep working", async () => {
@@ -100,15 +107,9 @@ test("a service and a waiting node whose files are removed form a cluster and ke
     "--listen-dns=127.0.0.1:0",
   ]);
   uninstall(installed);
-  for (const path of [
-    "/",
-    "/new?size=1",
-    "/docs/reference/protocol",
-    "/docs/search?q=token",
-    "/metrics",
-    "/health",
-  ])
+  for (const path of ["/", "/new?size=1", `/assets/${getAssetName("page.css")}`, "/metrics", "/health"])
     expect(await request(`http://${address}${path}`)).toMatch(/^200 /);
+  expect(await request(`http://${address}/docs/search?q=token`)).toMatch(NEEDS_RESTART);
 
   const discovery = `--discovery=${await (await fetch(`http://${address}/new?size=2`)).text()}`;
   const waiting = await startNode([discovery, "--name=first"], "found self");
@@ -116,4 +117,5 @@ test("a service and a waiting node whose files are removed form a cluster and ke
   await startNode([discovery, "--name=last"]);
   await expect.poll(() => request(`${waiting.url}/health`)).toMatch(/^200 /);
   await expectFullService(waiting.url);
+  expect(await request(`${waiting.url}/ui/docs/reference/node`)).toMatch(NEEDS_RESTART);
 });

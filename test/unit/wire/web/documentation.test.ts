@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { Documentation } from "#wire/web/documentation.ts";
-import { DOCUMENTS } from "#wire/web/documents.ts";
+import { getDocuments } from "#wire/web/documents.ts";
 
 const documentation = new Documentation([], "/ui/");
 
@@ -39,7 +39,7 @@ test.for([
 
 test("every documentation page stays below 60 KB with its styles and scripts", async () => {
   const large: string[] = [];
-  for (const name of DOCUMENTS.keys()) {
+  for (const name of getDocuments().keys()) {
     const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
     const assets = [...new Set(text.match(/(?<=assets\/)[^"]+/g))].map(
       (file) => findAsset(file)?.body.length ?? 0,
@@ -54,7 +54,7 @@ test("a page is rendered once, and unknown paths share a page", async () => {
   const fetchText = async (name: string) =>
     (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
   const first = [await fetchText("internals/node"), await fetchText("one")];
-  const reads = vi.spyOn(DOCUMENTS, "get");
+  const reads = vi.spyOn(getDocuments(), "get");
   onTestFinished(() => reads.mockRestore());
   expect([await fetchText("internals/node"), await fetchText("another")]).toEqual(first);
   expect(reads).not.toHaveBeenCalled();

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { DOCUMENTS } from "#wire/web/documents.ts";
+import { getDocuments } from "#wire/web/documents.ts";
 
 test("documentation pages are found by name, and no other files are", () => {
-  for (const name of ["", "reference/protocol"]) expect(String(DOCUMENTS.get(name))).toMatch(/^# /);
+  for (const name of ["", "reference/protocol"]) expect(String(getDocuments().get(name))).toMatch(/^# /);
   for (const name of ["absent", "../package.json", "../CONTRIBUTING", "architecture"])
-    expect(DOCUMENTS.has(name)).toBe(false);
+    expect(getDocuments().has(name)).toBe(false);
 });

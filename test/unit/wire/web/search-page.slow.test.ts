@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { codePoint } from "#test/support/code-point.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
-import { DOCUMENTS } from "#wire/web/documents.ts";
+import { getDocuments } from "#wire/web/documents.ts";
 import { SearchIndex, SearchPage } from "#wire/web/search-page.ts";
 
 const search = new SearchPage();
@@ -79,9 +79,9 @@ test("building the search index lets other work run", async () => {
     next = setImmediate(count);
   };
   let next = setImmediate(count);
-  await SearchIndex.build(DOCUMENTS);
+  await SearchIndex.build(getDocuments());
   clearImmediate(next);
-  expect(turns).toBeGreaterThan(DOCUMENTS.size);
+  expect(turns).toBeGreaterThan(getDocuments().size);
 });
 
 test("the search index is built once at the first query, and freed when nobody searches", async () => {
