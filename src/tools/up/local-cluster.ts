@@ -1,6 +1,6 @@
 /**
- * Runs a cluster for `startCluster` and `quorate up`. It starts in stages: the discovery service, the founding members,
- * and then the extra members, which become proxies.
+ * Runs a cluster for `startCluster` and `quorate up`. It starts in stages: the discovery service if there is one, the
+ * founding members, and then the extra members, which become proxies.
  */
 
 import { execFile } from "node:child_process";
@@ -21,6 +21,7 @@ import {
   formatServiceUrl,
   getExtraMembers,
   getFounders,
+  hasService,
   type LocalMember,
   listAgentArguments,
   listMemberFlags,
@@ -72,12 +73,16 @@ export class LocalCluster {
   /** The flags that every member gets in addition to those of the plan. */
   #flags: readonly string[];
   #plan: Plan;
+  /** False if the folder's cluster has been started before. */
+  readonly #isNew: boolean;
 
   private constructor(options: LocalClusterOptions, plan: Plan, ports: PortClaims) {
     this.#options = options;
     this.#access = options.access ?? OPEN_ACCESS;
     this.#flags = options.flags;
     this.#plan = plan;
+    this.#isNew =
+      plan.bootstrap === "static" ? options.folder.read() === undefined : plan.discoveryUrl === "";
     // An agent resolves the plain name `quorate` to its own installation and its own Node.
     const quorate = plan.bootstrap === "signed" ? "quorate" : LAUNCHER;
     this.#program =
@@ -114,7 +119,7 @@ export class LocalCluster {
     const plan = this.#plan;
     return {
       endpoints: getFounders(plan).map(formatClientUrl),
-      url: plan.discoveryUrl,
+      url: hasService(plan) ? plan.discoveryUrl : undefined,
       members: plan.members.map((member, at) => ({
         name: member.name,
         clientUrl: formatClientUrl(member),
@@ -131,10 +136,10 @@ export class LocalCluster {
    */
   async form(note?: (line: string) => void): Promise<void> {
     const { folder, given } = this.#options;
-    if (this.#plan.bootstrap === "restored") return this.#startRestored();
-    const isNew = this.#plan.discoveryUrl === "";
+    const isNew = this.#isNew;
     const etcdVersion = this.#plan.etcd === "" ? "" : await readVersion(this.#program);
     if (enablesV2(this.#plan, etcdVersion, this.#flags)) this.#flags = ["--enable-v2", ...this.#flags];
+    if (!hasService(this.#plan)) return this.#startWithoutService();
     if (usesOwnResolver(this.#plan))
       this.#program = [
         ...(await openPrivateNetwork(this.#plan, folder.getDataDir(NETWORK), this.supervisor.reaper)),
@@ -153,9 +158,7 @@ export class LocalCluster {
       isNew && note !== undefined ? createRegistrationReporter(plan, note) : undefined;
     await this.#waitForFounders(async () => {
       await noteRegistrations?.();
-      const ended = this.#listFounders("ended");
-      if (ended[0] !== undefined && plan.size - ended.length < (isNew ? plan.size : this.#quorum))
-        throw this.supervisor.exitError(ended[0]);
+      this.#checkEndedFounders();
       return false;
     });
     await noteRegistrations?.();
@@ -229,15 +232,11 @@ export class LocalCluster {
     return name;
   }
 
-  /**
-   * Starts the members of a restored cluster. They need no discovery, because the caller has written the member list
-   * into their data.
-   */
-  async #startRestored(): Promise<void> {
+  /** Starts the members of a static or restored cluster, which have the member list in their flags or in their data. */
+  async #startWithoutService(): Promise<void> {
     for (const member of this.#plan.members) this.#startMember(member);
     await this.#waitForFounders(() => {
-      const [ended] = this.#listFounders("ended");
-      if (ended !== undefined) throw this.supervisor.exitError(ended);
+      this.#checkEndedFounders();
       return false;
     });
   }
@@ -301,6 +300,14 @@ export class LocalCluster {
         observe(`only ${running.length} of ${this.#plan.size} members are running`);
       return (running.length >= this.#quorum && running.every((child) => serving.has(child))) || undefined;
     });
+  }
+
+  /** @throws EnvironmentError cannot_form if a new cluster has lost a founder, or a resumed one its quorum. */
+  #checkEndedFounders(): void {
+    const ended = this.#listFounders("ended");
+    const needed = this.#isNew ? this.#plan.size : this.#quorum;
+    if (ended[0] !== undefined && this.#plan.size - ended.length < needed)
+      throw this.supervisor.exitError(ended[0]);
   }
 
   get #quorum(): number {

@@ -3,7 +3,7 @@
 import { RefusedError } from "#lib/errors.ts";
 import { getSettingName } from "#lib/flags/setting-name.ts";
 import type { ClusterFolder } from "./folder.ts";
-import { type LocalMember, listMemberNames, type Plan, SERVICE } from "./plan.ts";
+import { hasService, type LocalMember, listMemberNames, type Plan, SERVICE } from "./plan.ts";
 import { PORT_STEP, type PortClaims } from "./ports.ts";
 
 export interface PlanOptions {
@@ -16,6 +16,8 @@ export interface PlanOptions {
   readonly signed?: boolean;
   /** Whether the members start from a backup. */
   readonly isRestored?: boolean;
+  /** Whether the caller can do without a discovery service. An existing cluster keeps its service anyway. */
+  readonly isStatic?: boolean;
   /** A real etcd to run as members, or empty for `quorate node`. */
   readonly etcd: string;
   /** The client port of the first member. With 0, all ports are arbitrary. */
@@ -70,8 +72,19 @@ export async function openPlan(
       { advice: `to use ${setting}=${options[name]}, ${elsewhere}, or delete that directory` },
     );
   }
-  await ports.take("http", plan.servicePort, SERVICE);
-  await ports.take("dns", plan.dnsPort, SERVICE);
+  if (plan.bootstrap === "static" && options.isStatic !== true) {
+    throw new RefusedError(
+      "other_cluster",
+      `the cluster in ${folder.path} was created by startCluster() without a discovery service`,
+      {
+        advice: "resume it with startCluster() and without the option discovery, or choose another directory",
+      },
+    );
+  }
+  if (hasService(plan)) {
+    await ports.take("http", plan.servicePort, SERVICE);
+    await ports.take("dns", plan.dnsPort, SERVICE);
+  }
   for (const { name, clientPort, agentPort } of plan.members) {
     await ports.take("member", clientPort, name);
     if (agentPort !== undefined) await ports.take("http", agentPort, name);
@@ -80,7 +93,7 @@ export async function openPlan(
 }
 
 async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boolean): Promise<Plan> {
-  const { size, extra, dns, signed, isRestored, etcd, port } = options;
+  const { size, extra, dns, signed, isRestored, isStatic, etcd, port } = options;
   const members: LocalMember[] = [];
   for (const [at, name] of listMemberNames(size + extra).entries()) {
     const clientPort = await (isPortGiven && port !== 0
@@ -97,8 +110,10 @@ async function newPlan(ports: PortClaims, options: PlanOptions, isPortGiven: boo
       ...(isRestored && { hasTls: true }),
     });
   }
-  if (isRestored)
-    return { size, members, bootstrap: "restored", etcd, servicePort: 0, dnsPort: 0, discoveryUrl: "" };
+  if (isRestored || isStatic) {
+    const bootstrap = isRestored ? "restored" : "static";
+    return { size, members, bootstrap, etcd, servicePort: 0, dnsPort: 0, discoveryUrl: "" };
+  }
   const servicePort = await ports.find("http", port === 0 ? 0 : SERVICE_PORT);
   const dnsPort = await ports.find("dns", port === 0 ? 0 : DNS_PORT);
   const token = signed ? "signed" : "token";

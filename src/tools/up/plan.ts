@@ -20,8 +20,11 @@ export interface Plan extends ServicePorts {
   /** The number of founders, which come first in `members`. The other members become proxies. */
   readonly size: number;
   readonly members: readonly LocalMember[];
-  /** A restored cluster gets its members' data from a backup, and runs no service. */
-  readonly bootstrap: "token" | "dns" | "signed" | "restored";
+  /**
+   * A static cluster lists its members in their flags, and a restored one gets their data from a backup. Neither runs a
+   * service.
+   */
+  readonly bootstrap: "token" | "dns" | "signed" | "static" | "restored";
   /** A real etcd to run as members; empty for `quorate node`. */
   readonly etcd: string;
   /** Empty until the service has issued a token. For a signed token, this is its page, which holds no secret. */
@@ -51,16 +54,19 @@ export const formatServiceUrl = ({ servicePort }: ServicePorts): string => `http
 export const formatDnsAddress = ({ dnsPort }: ServicePorts): string => `127.0.0.1:${dnsPort}`;
 export const getFounders = ({ members, size }: Plan): readonly LocalMember[] => members.slice(0, size);
 export const getExtraMembers = ({ members, size }: Plan): readonly LocalMember[] => members.slice(size);
+export const hasService = ({ bootstrap }: Plan): boolean =>
+  bootstrap !== "static" && bootstrap !== "restored";
 /** Whether a real etcd looks up the SRV records. It needs its own resolver then, because it has no `--name-server`. */
 export const usesOwnResolver = ({ bootstrap, etcd }: Plan): boolean => bootstrap === "dns" && etcd !== "";
 
 /** Returns the options for creating the token. For DNS bootstrap, the members must be listed in advance. */
 export function buildTokenOptions(plan: Plan): { readonly size: number; readonly members: string[] } {
-  const listed = plan.bootstrap === "dns" ? getFounders(plan) : [];
-  return {
-    size: plan.size,
-    members: listed.map((member) => `${member.name}=${formatPeerUrl(plan, member)}`),
-  };
+  return { size: plan.size, members: plan.bootstrap === "dns" ? listFounderUrls(plan) : [] };
+}
+
+/** Returns `NAME=PEER_URL` for each founder. */
+function listFounderUrls(plan: Plan): string[] {
+  return getFounders(plan).map((member) => `${member.name}=${formatPeerUrl(plan, member)}`);
 }
 
 export function listServiceArguments(ports: ServicePorts, dataDir: string): readonly string[] {
@@ -122,6 +128,7 @@ export function enablesV2({ bootstrap, etcd }: Plan, etcdVersion: string, more: 
 
 function listDiscoveryFlags(plan: Plan, member: LocalMember): readonly string[] {
   if (plan.bootstrap === "signed" || plan.bootstrap === "restored") return [];
+  if (plan.bootstrap === "static") return [`--initial-cluster=${listFounderUrls(plan).join(",")}`];
   if (plan.bootstrap === "token") return [`--discovery=${plan.discoveryUrl}`];
   const srv = [
     usesOwnResolver(plan) ? "--peer-auto-tls" : `--name-server=${formatDnsAddress(plan)}`,

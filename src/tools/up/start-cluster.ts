@@ -9,11 +9,16 @@ import { createStoppable, type Stoppable } from "./stoppable.ts";
 export interface ClusterOptions {
   /** The number of voting members, from 1 (the default) to 9. A cluster needs 3 to survive the loss of one. */
   readonly size?: number | undefined;
+  /**
+   * Whether to start a discovery service too, and bootstrap through its token. `extra` and `dns` always start one.
+   * Without it, the members get `--initial-cluster`, and start in about half the time.
+   */
+  readonly discovery?: boolean | undefined;
   /** The number of extra members, from 0 (the default) to 9. They find the cluster full and become proxies. */
   readonly extra?: number | undefined;
   /** Whether the members find each other through DNS SRV records instead of the discovery URL. */
   readonly dns?: boolean | undefined;
-  /** A real etcd to run instead of `quorate node`: a path, or a name on the PATH. etcd 3.7 also needs `dns`. */
+  /** A real etcd to run instead of `quorate node`: a path, or a name on the PATH. With a service, etcd 3.7 needs `dns`. */
   readonly etcd?: string | undefined;
   /**
    * Additional etcd flags for every member, such as `["--quota-backend-bytes=1048576"]`. `ETCD_` variables are ignored.
@@ -46,8 +51,8 @@ export interface ClusterMember {
 export interface Cluster extends Stoppable {
   /** The client URLs of the voting members, for `new Etcd3({ hosts })` or, joined with commas, for etcdctl. */
   readonly endpoints: string[];
-  /** The discovery URL of the cluster's token, such as `http://127.0.0.1:21830/TOKEN`. */
-  readonly url: string;
+  /** The discovery URL, such as `http://127.0.0.1:21830/TOKEN`. It is undefined without a discovery service. */
+  readonly url: string | undefined;
   /** The voting members, followed by the proxies. */
   readonly members: readonly ClusterMember[];
   /** With the option `dns`: the domain of the SRV records, and the DNS server's address, such as `127.0.0.1:22104`. */
@@ -72,6 +77,7 @@ export interface Cluster extends Stoppable {
 
 const RULES = {
   size: integerRule(1, MEMBERS_MAX),
+  discovery: BOOLEAN,
   extra: integerRule(0, MEMBERS_MAX),
   dns: BOOLEAN,
   etcd: PATH,
@@ -80,9 +86,13 @@ const RULES = {
   timeoutMs: MILLISECONDS,
 };
 
+/** Starts a cluster with a discovery service, so it has a `url`. Everything else is as in the general form. */
+export function startCluster(
+  options: ClusterOptions & ({ readonly discovery: true } | { readonly dns: true }),
+): Promise<Cluster & { readonly url: string }>;
 /**
- * Starts a discovery service and the members as child processes, on free ports of 127.0.0.1. It resolves when every
- * member serves, and prints nothing. Any number of clusters can start at once, from one process or from many.
+ * Starts the members as child processes, on free ports of 127.0.0.1. It resolves when every member serves, and prints
+ * nothing. Any number of clusters can start at once, from one process or from many.
  *
  * A failed start leaves no process and no temporary data. The error's `code` is `usage` for an invalid option,
  * `program_missing` for `etcd`, `timeout` after `timeoutMs`, and `folder`, `other_cluster` or `port_taken` for an unusable
@@ -93,6 +103,7 @@ const RULES = {
  * const client = new Etcd3({ hosts: cluster.endpoints });
  * await cluster.kill("leader");
  */
+export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const given = checkOptions("startCluster", options, RULES);
   const { size = 1, extra = 0, dns = false, etcd = "", flags = [], dataDir, timeoutMs } = options;
@@ -101,6 +112,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     size,
     extra,
     dns,
+    isStatic: options.discovery !== true && extra === 0 && !dns,
     etcd,
     port: 0,
     flags,

@@ -115,7 +115,10 @@ test("a package installs in an empty folder, serves under Node 22 and 24, and ru
 /** Uses all of the API's declarations, but neither Node's types nor a library that has `Symbol.asyncDispose`. */
 const TYPED = `import { type Cluster, DiscoveryClient, startCluster } from "quorate";
 export async function size(): Promise<number> {
-  await using cluster: Cluster = await startCluster({ size: 3 });
+  await using plain: Cluster = await startCluster({ size: 3 });
+  // @ts-expect-error A cluster without a discovery service has no URL.
+  new DiscoveryClient(plain.url);
+  await using cluster = await startCluster({ size: 3, discovery: true });
   // @ts-expect-error The declarations are not \`any\`.
   await cluster.kill(1);
   return (await new DiscoveryClient(cluster.url).status(cluster.url)).size;

@@ -316,7 +316,7 @@ async function runForProgram(run: Run): Promise<number> {
       dataDir: resolve(run.folder.path),
       joinUrl: run.access?.joinUrl,
       tls: (run.access ?? run.drill)?.files,
-      ...(run.drill && { url: undefined, backup: run.drill.backup }),
+      ...(run.drill && { backup: run.drill.backup }),
     };
     process.stdout.write(`${JSON.stringify(description)}\n`);
     return run.signalled;

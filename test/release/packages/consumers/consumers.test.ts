@@ -30,7 +30,7 @@ jest.setTimeout(120_000);
 jest.useFakeTimers();
 
 test("a cluster restarts a member and serves signed tokens while the clock stands still", async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ discovery: true });
   await cluster.start(await cluster.kill("leader"));
   const client = new DiscoveryClient(new URL(cluster.url).origin);
   const { url } = await client.create({ size: 1, signed: true });

@@ -4,7 +4,7 @@ import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { startCluster } from "#tools/up/start-cluster.ts";
 
 test("status shows an open token's members, proxies and health", { timeout: 180_000 }, async () => {
-  const cluster = await startCluster({ size: 3, extra: 1 });
+  const cluster = await startCluster({ size: 3, extra: 1, discovery: true });
   onTestFinished(() => cluster.stop());
   const { url } = cluster;
   const healthy = await runHere(["status", url]);

@@ -4,9 +4,10 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Etcd3 } from "etcd3";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
 import { getFreePort } from "#test/support/ports.ts";
 import { ROOT, run, serveHttp } from "#test/unit/cli/support/command.ts";
+import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { type Cluster, type ClusterOptions, startCluster } from "#tools/up/start-cluster.ts";
 import { startService } from "#tools/up/start-service.ts";
 import { listLeftovers, useScratch } from "./scratch.ts";
@@ -82,8 +83,28 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     await expect(startCluster({ dataDir })).rejects.toMatchObject({ code: "port_taken" });
     await first.stop();
     const second = await startTestCluster({ dataDir });
-    expect(second.endpoints).toEqual(first.endpoints);
+    expect([second.url, second.endpoints]).toEqual([first.url, first.endpoints]);
     expect(await kv(second.endpoints[0], "range", {})).toMatchObject({ kvs: [{ value: btoa("1") }] });
+  });
+
+  test("bootstraps without a service by default, and resumes that cluster only without one", async () => {
+    const dataDir = join(useScratch(), "kept");
+    const first = await startTestCluster({ size: 3, dataDir });
+    expect(first.url).toBeUndefined();
+    expect(existsSync(join(dataDir, "discovery.log"))).toBe(false);
+    await kv(first.endpoints[0], "put", { value: btoa("1") });
+    await first.stop();
+    await expect(startCluster({ dataDir, discovery: true })).rejects.toThrow("without a discovery service");
+    const up = await runHere(["up", `--data-dir=${dataDir}`, "--exec", "true"]);
+    expect(up).toMatchObject({ code: 1, stderr: expect.stringContaining("without a discovery service") });
+    const second = await startTestCluster({ dataDir });
+    expect(await kv(second.endpoints[2], "range", {})).toMatchObject({ kvs: [{ value: btoa("1") }] });
+  });
+
+  test("has a url with the option discovery", async () => {
+    await using cluster = await startCluster({ discovery: true });
+    expectTypeOf(cluster.url).toEqualTypeOf<string>();
+    expect(await (await fetch(`${cluster.url}?status`)).json()).toMatchObject({ state: "complete", size: 1 });
   });
 
   test.for<[unknown, string, string | RegExp]>([
@@ -96,7 +117,7 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     [{ dataDir: import.meta.filename }, "folder", "cannot read the directory"],
     [{ flags: ["--no-such-flag"] }, "cannot_form", /^infra1 exited \(exit code 2\): .*no-such-flag/],
     [
-      { timeoutMs: 1 },
+      { timeoutMs: 1, discovery: true },
       "timeout",
       "discovery did not start serving within 0.001 s; discovery is still starting; discovery ",
     ],
@@ -112,9 +133,8 @@ describe.runIf(process.platform === "linux")("startCluster", () => {
     const flags = [`--listen-client-urls=http://127.0.0.1:${await getFreePort()}`];
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
-    // On a busy machine, the service may be the one that is late.
     await expect(startCluster({ flags, timeoutMs: 2000 })).rejects.toThrow(
-      /^(?:the members did not start serving at http:\/\/127\.0\.0\.1:\d+|discovery did not start serving) within 2 s; .+; (?:infra1|discovery) (?:last logged: |has logged nothing)/,
+      /^the members did not start serving at http:\/\/127\.0\.0\.1:\d+ within 2 s; .+; infra1 (?:last logged: |has logged nothing)/,
     );
   });
 
