@@ -13,7 +13,7 @@ export function compare(
   title: string,
   unit: string,
   better: Better,
-  kinds: readonly NodeKind[],
+  kinds: readonly Pick<NodeKind, "name">[],
   rounds: readonly (readonly Measured[])[],
   aim?: number,
 ): Comparison {

@@ -86,6 +86,8 @@ const FLAGS = {
       placeholder: "SUBJECT",
       each: subject,
     }),
+    skip: list("Leave out these subjects, such as v3/keys", { placeholder: "SUBJECT", each: subject }),
+    rows: text("Only the rows of v3 whose title matches, such as 'txn.*3 nodes'", "", "REGEXP"),
     clusters: integer("Clusters in the larger DNS zone", 300, 2, 60_000),
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
@@ -134,6 +136,7 @@ async function main(argv: readonly string[]): Promise<number> {
     folder: mkdtempSync(join(data, "run-")),
     seconds: values.quick && !given.has("seconds") ? 2 : values.seconds,
     rounds: values.quick && !given.has("rounds") ? 2 : values.rounds,
+    rows: new RegExp(values.rows),
     clusters: values.clusters,
     keys: values.keys,
     megabytes: values.megabytes,
@@ -153,6 +156,7 @@ async function main(argv: readonly string[]): Promise<number> {
   let failed = false;
   for (const [name, { heading, measure, load, needsAllCores }] of Object.entries(SUBJECTS)) {
     if (values.only.length > 0 && !values.only.some((only) => `${name}/`.startsWith(`${only}/`))) continue;
+    if (values.skip.includes(name)) continue;
     printProgress(`== ${name}`);
     if (load !== undefined && findProgram(load) === undefined) {
       reports.push({ comparisons: [], missing: [`${name}: ${load} is not installed`] });

@@ -10,6 +10,8 @@ export interface Run {
   /** Length of one measurement. */
   readonly seconds: number;
   readonly rounds: number;
+  /** Selects the rows of the subject `v3` by their titles. */
+  readonly rows: RegExp;
   /** Clusters in the DNS zone. */
   readonly clusters: number;
   /** The number of keys in the v3 restart measurement. */

@@ -1,18 +1,18 @@
-/** Compares nodes with etcd when they start and when they are idle. */
+/** Compares nodes with etcd when they start and when they are idle, and measures idle agents. */
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { assert } from "#lib/assert.ts";
-import { startCluster as startThrowAway } from "#tools/up/start-cluster.ts";
 import { compare } from "../compare.ts";
 import { type Running, readCpuSeconds } from "../processes.ts";
-import type { Comparison, Report } from "../report.ts";
+import { type Comparison, isBaseline, type Report } from "../report.ts";
 import { alternate, type Measured } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
-import { findBaseline } from "../servers/checkout.ts";
+import { startAgents } from "../servers/agents.ts";
+import { findBaseline, listCheckouts } from "../servers/checkout.ts";
 import {
   findNewestEtcd,
   listKinds,
   type NodeKind,
+  post,
   QUORATE_NODE,
   readResidentMebibytes,
   startByToken,
@@ -28,7 +28,10 @@ const REST_MS = 12_000;
 const IDLE_SECONDS = 10;
 /** `up` needs several ports after this one, so it is below the range that the kernel hands out. */
 const UP_PORT = 23_790;
-const PUT = { method: "POST", body: JSON.stringify({ key: btoa("bench") }) };
+/** An agent has more to do after its start than a node, such as its first reports. */
+const AGENT_REST_MS = 30_000;
+const KEY = { key: btoa("bench") };
+const PUT = { method: "POST", body: JSON.stringify(KEY) };
 
 export async function measureFootprint(run: Run): Promise<Report> {
   const newest = findNewestEtcd("v3");
@@ -39,9 +42,10 @@ export async function measureFootprint(run: Run): Promise<Report> {
     comparisons: [
       await measureStart(run, listKinds(newest, baseline)),
       await measureToken(run, listKinds(withV2, baseline)),
-      await measureThrowAway(run, listKinds(withV2)),
+      await measureThrowAway(run, listKinds(withV2, baseline)),
       await measureUp(run, listKinds(withV2)),
       ...(await measureRest(run, listKinds(newest, baseline))),
+      ...(await measureAgents(run)),
     ],
     missing: withV2
       ? []
@@ -56,20 +60,26 @@ function measureStart(run: Run, kinds: readonly NodeKind[]): Promise<Comparison>
 
 async function measureToken(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   const service = await startQuorate(run, "node-service");
-  const comparison = await timeStarts(run, "three nodes from /new to healthy", kinds, async (kind, count) => {
+  const comparison = await timeStarts(run, "three nodes from /new to a write", kinds, async (kind, count) => {
     const discoveryUrl = await (await fetch(`${service.url}/new?size=3`)).text();
-    return Promise.all([1, 2, 3].map((at) => startByToken(run, kind, `token-${count}-${at}`, discoveryUrl)));
+    const nodes = await Promise.all(
+      [1, 2, 3].map((at) => startByToken(run, kind, `token-${count}-${at}`, discoveryUrl)),
+    );
+    await post(nodes[0]?.url ?? "", "/v3/kv/put", KEY);
+    return nodes;
   });
   await service.stop();
   return comparison;
 }
 
-/** Includes the discovery service and the token. Like `npm run up`, it is never pinned. */
+/** Uses each checkout's own API, and runs etcd through this one's. Like `npm run up`, it is never pinned. */
 function measureThrowAway(run: Run, kinds: readonly NodeKind[]): Promise<Comparison> {
   return timeStarts(run, "from `startCluster()` to the first put", kinds, async (kind) => {
-    const cluster = await startThrowAway(kind === QUORATE_NODE ? {} : { etcd: kind.program });
-    const response = await fetch(`${cluster.endpoints[0]}/v3/kv/put`, PUT);
-    assert(response.ok, () => `the first put failed with status ${response.status}`);
+    const isEtcd = kind !== QUORATE_NODE && !isBaseline(kind.name);
+    const { program } = isEtcd ? QUORATE_NODE : kind;
+    const api = (await import(join(program, "../../dist/index.js"))) as typeof import("#index");
+    const cluster = await api.startCluster(isEtcd ? { etcd: kind.program } : {});
+    await post(cluster.endpoints[0] ?? "", "/v3/kv/put", KEY);
     return [cluster];
   });
 }
@@ -121,13 +131,41 @@ async function measureRest(run: Run, kinds: readonly NodeKind[]): Promise<readon
       return [{ value: ((readCpuSeconds(pids) - before) * 1000) / IDLE_SECONDS / pids.length }];
     }),
   );
-  const memory = (field: "VmRSS" | "RssAnon"): Measured[][] =>
-    clusters.map((pids) => [
-      { value: pids.reduce((sum, pid) => sum + readResidentMebibytes(pid, field), 0) / pids.length },
-    ]);
   return [
     compare("CPU time of one of three idle nodes", "ms/s", "less", kinds, cpu),
-    compare("memory of one of three idle nodes", "MiB", "less", kinds, memory("VmRSS")),
-    compare("that memory without pages mapped from files", "MiB", "less", kinds, memory("RssAnon")),
+    compare("memory of one of three idle nodes", "MiB", "less", kinds, readMemory(clusters, "VmRSS")),
+    compare(
+      "that memory without pages mapped from files",
+      "MiB",
+      "less",
+      kinds,
+      readMemory(clusters, "RssAnon"),
+    ),
   ];
+}
+
+/** The figures are means over three agents without backups, and leave out their members. */
+async function measureAgents(run: Run): Promise<readonly Comparison[]> {
+  await run.processes.stopAll();
+  const checkouts = listCheckouts(run);
+  const clusters: (readonly number[])[] = [];
+  for (const checkout of checkouts) clusters.push(await startAgents(run, checkout));
+  await pause(AGENT_REST_MS);
+  return [
+    compare("memory of one of three idle agents", "MiB", "less", checkouts, readMemory(clusters, "VmRSS")),
+    compare(
+      "an agent's memory without pages mapped from files",
+      "MiB",
+      "less",
+      checkouts,
+      readMemory(clusters, "RssAnon"),
+    ),
+  ];
+}
+
+/** Returns the mean of each cluster's processes. */
+function readMemory(clusters: readonly (readonly number[])[], field: "VmRSS" | "RssAnon"): Measured[][] {
+  return clusters.map((pids) => [
+    { value: pids.reduce((sum, pid) => sum + readResidentMebibytes(pid, field), 0) / pids.length },
+  ]);
 }

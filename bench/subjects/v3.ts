@@ -45,6 +45,12 @@ const STEPS: readonly Step[] = [
   { work: "keepAlive", what: "lease keepalives", clients: [1000] },
 ];
 
+interface Row {
+  readonly title: string;
+  readonly work: Work;
+  readonly clients: number;
+}
+
 interface Contender {
   readonly kind: NodeKind;
   readonly nodes: readonly Node[];
@@ -55,13 +61,23 @@ export async function measureV3(run: Run): Promise<Report> {
   const { kinds, missing } = listV3Kinds(run, "v3");
   const comparisons: Comparison[] = [];
   for (const size of [1, 3]) {
+    const rows = listRows(size).filter(({ title }) => run.rows.test(title));
+    if (rows.length === 0) continue;
     const contenders = await startContenders(run, kinds, "v3", size);
-    for (const step of STEPS) {
-      for (const clients of step.clients) comparisons.push(await measureStep(run, contenders, step, clients));
-    }
+    for (const row of rows) comparisons.push(await measureRow(run, contenders, row));
     for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
   }
   return { comparisons, missing };
+}
+
+function listRows(size: number): readonly Row[] {
+  return STEPS.flatMap(({ work, what, clients: counts }) =>
+    counts.map((clients) => ({
+      work,
+      clients,
+      title: `v3 ${what}, ${plural(size, "node")}, ${plural(clients, "client")}`,
+    })),
+  );
 }
 
 /** Starts a cluster of each kind, fills it and warms it up. */
@@ -82,14 +98,11 @@ async function startContenders(
   return contenders;
 }
 
-async function measureStep(
+async function measureRow(
   run: Run,
   contenders: readonly Contender[],
-  { work, what }: Step,
-  clients: number,
+  { work, clients, title }: Row,
 ): Promise<Comparison> {
-  const size = contenders[0]?.nodes.length ?? 0;
-  const title = `v3 ${what}, ${plural(size, "node")}, ${plural(clients, "client")}`;
   const rounds = await alternate(contenders, run.rounds, async ({ kind, nodes, leader }) => {
     const pids = nodes.map(({ pid }) => pid);
     const before = readCpuSeconds(pids);
