@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { assert } from "#lib/assert.ts";
 
 const SDK_PARTS = /^@aws-sdk\/(?:credential-provider-(?:http|login)|nested-clients)$/;
+/** This package has its two licences only in the comments at the top of its files. */
+const PROTOBUF = { name: "@bufbuild/protobuf", files: ["dist/esm/index.js", "dist/esm/wire/varint.js"] };
 
 export function readLicense(folder: string): string {
   const read = (file: string): string => readFileSync(join(folder, file), "utf8");
@@ -15,7 +17,9 @@ export function readLicense(folder: string): string {
   const files = readdirSync(folder).filter((file) => /^(?:licen[cs]e|notice|copyright)/i.test(file));
   // Some packages have their licence at the end of the README.
   const findInReadme = (): string => /^\(The MIT License\)[^]*/m.exec(read("README.md"))?.[0] ?? "";
-  const text = owner === undefined ? files.map(read).join("\n") || findInReadme() : `See ${owner}.\n`;
+  const readHeader = (file: string): string => /^(?:\/\/.*\n)+/.exec(read(file))?.[0] ?? "";
+  const notices = name === PROTOBUF.name ? PROTOBUF.files.map(readHeader) : files.map(read);
+  const text = owner === undefined ? notices.join("\n") || findInReadme() : `See ${owner}.\n`;
   assert(text !== "", () => `${name} has no licence file`);
   return `== ${name} ${version}\n\n${text}`;
 }

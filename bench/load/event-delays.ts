@@ -1,12 +1,16 @@
 /** Watches keys whose values begin with the time of their write, and records how late each event arrives. */
+
 import { setTimeout as delay } from "node:timers/promises";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { EnvironmentError } from "#lib/errors.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  newWatchCreateRequest,
-  newWatchRequest,
   Watch,
-  type WatchCreateRequest,
-} from "#wire/proto/gen/rpc.ts";
+  type WatchCreateRequestSchema,
+  WatchRequestSchema,
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 
 const POLL_MS = 10;
@@ -29,24 +33,27 @@ export class EventDelays {
   #failure: string | undefined;
 
   /** Opens the watches on one stream. */
-  watch(connection: GrpcConnection, watches: readonly Partial<WatchCreateRequest>[]): void {
-    const stream = connection.open(Watch.Watch.path, {
+  watch(
+    connection: GrpcConnection,
+    watches: readonly MessageInitShape<typeof WatchCreateRequestSchema>[],
+  ): void {
+    const stream = connection.open(getMethodPath(Watch.method.watch), {
       onMessage: (message) => {
-        const { created, canceled, cancelReason, events } = Watch.Watch.decodeResponse(message);
+        const { created, canceled, cancelReason, events } = decodeMessage(WatchResponseSchema, message);
         if (canceled)
           this.#failure = `a watch was canceled: ${cancelReason || "it fell behind a compaction"}`;
         if (created) this.#uncreated--;
         for (const { kv } of events) {
-          if (kv === undefined || !("value" in kv)) continue;
+          if (kv === undefined) continue;
           this.delays.push(performance.now() - new DataView(kv.value.buffer).getFloat64(kv.value.byteOffset));
         }
       },
       onEnd: (status, text) => (this.#failure = `a watch ended with status ${status}: ${text}`),
     });
     this.#uncreated += watches.length;
-    for (const watch of watches) {
-      const request = newWatchRequest({ createRequest: newWatchCreateRequest(watch) });
-      connection.send(stream, Watch.Watch.encodeRequest(request), false);
+    for (const value of watches) {
+      const request = encodeMessage(WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
+      connection.send(stream, request, false);
     }
   }
 

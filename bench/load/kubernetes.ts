@@ -1,8 +1,12 @@
 /** The requests of a Kubernetes API server. Source: kubernetes `staging/src/k8s.io/apiserver/pkg/storage/etcd3`. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { EnvironmentError } from "#lib/errors.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { computeQuantile } from "../rounds.ts";
 import { runAtRate } from "./at-rate.ts";
 import { createTimedValue, EventDelays } from "./event-delays.ts";
@@ -48,17 +52,23 @@ export function formatObjectKey(at: number, objects: number): Buffer {
   );
 }
 
-const buildPut = (key: Uint8Array, writtenAt: number): rpc.RequestOp =>
-  rpc.newRequestOp({
-    requestPut: rpc.newPutRequest({ key, value: createTimedValue(writtenAt, OBJECT_BYTES) }),
-  });
+const buildPut = (key: Uint8Array, writtenAt: number): MessageInitShape<typeof rpc.RequestOpSchema> => ({
+  request: { case: "requestPut", value: { key, value: createTimedValue(writtenAt, OBJECT_BYTES) } },
+});
 
-async function sendTxn(connection: GrpcConnection, request: Partial<rpc.TxnRequest>): Promise<number> {
-  const bytes = await callOnce(connection, rpc.KV.Txn.path, rpc.encodeTxnRequest(rpc.newTxnRequest(request)));
-  const { succeeded, header } = rpc.decodeTxnResponse(bytes);
+async function sendTxn(
+  connection: GrpcConnection,
+  request: MessageInitShape<typeof rpc.TxnRequestSchema>,
+): Promise<number> {
+  const bytes = await callOnce(
+    connection,
+    getMethodPath(rpc.KV.method.txn),
+    encodeMessage(rpc.TxnRequestSchema, request),
+  );
+  const { succeeded, header } = decodeMessage(rpc.TxnResponseSchema, bytes);
   if (!succeeded)
     throw new EnvironmentError("benchmark_failed", "an object does not have the revision of its last write");
-  return header?.revision ?? 0;
+  return toNumber(header?.revision ?? 0n);
 }
 
 /** Creates the objects in a scattered order, so that the order of revisions is not that of the keys. */
@@ -109,12 +119,11 @@ export async function runKubernetesLoad({
   const update = async (dueAt: number, count: number): Promise<void> => {
     const at = ((count + (objects >> 1)) * STRIDE) % objects;
     const key = formatObjectKey(at, objects);
-    const compare = rpc.newCompare({ key, target: rpc.CompareTarget.mod, modRevision: revisions[at] ?? 0 });
-    const failure = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+    const targetUnion = { case: "modRevision", value: BigInt(revisions[at] ?? 0) } as const;
     newest = await sendTxn(connection, {
-      compare: [compare],
+      compare: [{ key, target: rpc.Compare_CompareTarget.MOD, targetUnion }],
       success: [buildPut(key, dueAt)],
-      failure: [failure],
+      failure: [{ request: { case: "requestRange", value: { key } } }],
     });
     revisions[at] = newest;
     writes.push(performance.now() - dueAt);
@@ -124,22 +133,28 @@ export async function runKubernetesLoad({
    * Reads pages one after another.
    * @param getPageRange Returns the range of keys that remain at a page.
    */
-  const list = async (getPageRange: (page: number) => Partial<rpc.RangeRequest>): Promise<void> => {
+  const list = async (
+    getPageRange: (page: number) => Pick<rpc.RangeRequest, "key" | "rangeEnd">,
+  ): Promise<void> => {
     for (let page = 0; performance.now() < end; page++) {
       const start = performance.now();
-      const request = rpc.newRangeRequest({ ...getPageRange(page), limit: PAGE_OBJECTS, revision: listed });
-      await callUnread(connection, rpc.KV.Range.path, rpc.encodeRangeRequest(request));
+      const request = { ...getPageRange(page), limit: BigInt(PAGE_OBJECTS), revision: BigInt(listed) };
+      await callUnread(
+        connection,
+        getMethodPath(rpc.KV.method.range),
+        encodeMessage(rpc.RangeRequestSchema, request),
+      );
       pages.push(performance.now() - start);
       await delay(Math.max(0, start + 1000 / PAGES_PER_SECOND - performance.now()));
     }
   };
   const compact = async (): Promise<void> => {
     for (let count = 0; count < COMPACTIONS; count++) {
-      const revision = listed;
+      const revision = BigInt(listed);
       await delay((seconds * 1000) / (COMPACTIONS + 1));
       listed = newest;
-      const request = rpc.encodeCompactionRequest(rpc.newCompactionRequest({ revision }));
-      await callOnce(connection, rpc.KV.Compact.path, request);
+      const request = encodeMessage(rpc.CompactionRequestSchema, { revision });
+      await callOnce(connection, getMethodPath(rpc.KV.method.compact), request);
     }
   };
   await Promise.all([

@@ -2,9 +2,12 @@
  * Measures one watcher while other clients read everything in a loop. Source: etcd `tests/e2e/watch_test.go`
  * TestWatchDelayForEvent.
  */
+
 import { request } from "node:http";
 import { EnvironmentError } from "#lib/errors.ts";
-import { KV, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { KV, PutRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { computeQuantile } from "../rounds.ts";
 import { runAtRate } from "./at-rate.ts";
 import { createTimedValue, EventDelays } from "./event-delays.ts";
@@ -27,11 +30,9 @@ export async function watchBesideReads(protocol: "grpc" | "json", load: ReadLoad
   const events = new EventDelays();
   events.watch(connection, [{ key: KEY }]);
   await events.waitForEvents(0);
-  const range = KV.Range.encodeRequest(
-    newRangeRequest({ key: Buffer.from(FROM), rangeEnd: Buffer.from(TO) }),
-  );
+  const range = encodeMessage(RangeRequestSchema, { key: Buffer.from(FROM), rangeEnd: Buffer.from(TO) });
   const read = () =>
-    protocol === "grpc" ? callUnread(connection, KV.Range.path, range) : readJson(load.url);
+    protocol === "grpc" ? callUnread(connection, getMethodPath(KV.method.range), range) : readJson(load.url);
   const start = performance.now();
   let answers = 0;
   const reader = async (): Promise<void> => {
@@ -40,8 +41,8 @@ export async function watchBesideReads(protocol: "grpc" | "json", load: ReadLoad
   const put = (dueAt: number): Promise<unknown> =>
     callOnce(
       connection,
-      KV.Put.path,
-      KV.Put.encodeRequest(newPutRequest({ key: KEY, value: createTimedValue(dueAt, 8) })),
+      getMethodPath(KV.method.put),
+      encodeMessage(PutRequestSchema, { key: KEY, value: createTimedValue(dueAt, 8) }),
     );
   await Promise.all([
     runAtRate(PUTS_PER_SECOND, load.seconds, put),

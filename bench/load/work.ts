@@ -1,30 +1,23 @@
 /** The workloads of the v3 load generator. */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { EnvironmentError } from "#lib/errors.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  CompareResult,
-  CompareTarget,
-  decodeLeaseGrantResponse,
-  decodePutResponse,
-  encodeCompactionRequest,
-  encodeLeaseGrantRequest,
-  encodeLeaseKeepAliveRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
-  encodeWatchRequest,
+  CompactionRequestSchema,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  LeaseGrantRequestSchema,
+  LeaseGrantResponseSchema,
+  LeaseKeepAliveRequestSchema,
   Maintenance,
-  newCompactionRequest,
-  newCompare,
-  newLeaseGrantRequest,
-  newLeaseKeepAliveRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-} from "#wire/proto/gen/rpc.ts";
+  PutRequestSchema,
+  PutResponseSchema,
+  RangeRequestSchema,
+  TxnRequestSchema,
+  WatchRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { computeQuantile } from "../rounds.ts";
 import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts";
 
@@ -33,7 +26,7 @@ const LEASE = "/etcdserverpb.Lease/";
 /** Puts per transaction in `fill`. This number fits in one frame. */
 const FILL_OPS = 50;
 const FILL_AT_A_TIME = 8;
-const LEASE_TTL_SECONDS = 3600;
+const LEASE_TTL_SECONDS = 3600n;
 
 export type Method = "put" | "range" | "serializable" | "txn";
 
@@ -156,13 +149,15 @@ export async function watch(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const writer = await GrpcConnection.open(load.url);
   const key = formatKey(0);
-  const request = encodeWatchRequest(newWatchRequest({ createRequest: newWatchCreateRequest({ key }) }));
+  const request = encodeMessage(WatchRequestSchema, {
+    requestUnion: { case: "createRequest", value: { key } },
+  });
   const meter = new Meter(load);
   await new Promise<void>((resolve, reject) => {
     let missing = load.clients;
     let startedAt = 0;
     let isCreated = false;
-    const put = encodePutRequest(newPutRequest({ key, value: createValue(load) }));
+    const put = encodeMessage(PutRequestSchema, { key, value: createValue(load) });
     const next = (): void => {
       missing = load.clients;
       startedAt = performance.now();
@@ -194,10 +189,10 @@ export async function keepAlive(load: Load): Promise<Result> {
   const connections = await openAll(load);
   const requests = await Promise.all(
     Array.from({ length: load.clients }, async (_, client) => {
-      const grant = encodeLeaseGrantRequest(newLeaseGrantRequest({ ttl: LEASE_TTL_SECONDS }));
+      const grant = encodeMessage(LeaseGrantRequestSchema, { TTL: LEASE_TTL_SECONDS });
       const answer = await callOnce(pick(connections, client), `${LEASE}LeaseGrant`, grant);
-      const { id } = decodeLeaseGrantResponse(answer);
-      return encodeLeaseKeepAliveRequest(newLeaseKeepAliveRequest({ id }));
+      const { ID } = decodeMessage(LeaseGrantResponseSchema, answer);
+      return encodeMessage(LeaseKeepAliveRequestSchema, { ID });
     }),
   );
   const meter = new Meter(load);
@@ -227,6 +222,17 @@ export async function keepAlive(load: Load): Promise<Result> {
 export async function fill(load: Load, puts = load.keys): Promise<Result> {
   const connections = await openAll({ ...load, connections: 1 });
   const connection = pick(connections, 0);
+  const withKey = createTemplate((key) =>
+    encodeMessage(TxnRequestSchema, {
+      success: [{ request: { case: "requestPut", value: { key, value: createValue(load) } } }],
+    }),
+  );
+  const encodePut = (at: number): Uint8Array => {
+    const put = withKey(at % load.keys);
+    // The value is the last field.
+    makeUnique(put, put.length - load.valueBytes);
+    return put;
+  };
   const latencies: number[] = [];
   const start = performance.now();
   let next = 0;
@@ -234,13 +240,10 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
     while (next < puts) {
       const from = next;
       next = Math.min(from + FILL_OPS, puts);
-      const success = Array.from({ length: next - from }, (_, at) =>
-        newRequestOp({
-          requestPut: newPutRequest({ key: formatKey((from + at) % load.keys), value: createValue(load) }),
-        }),
-      );
+      // Joining encoded messages joins their lists, so this is one transaction with all the puts.
+      const request = Buffer.concat(Array.from({ length: next - from }, (_, at) => encodePut(from + at)));
       const startedAt = performance.now();
-      await callOnce(connection, `${KV}Txn`, encodeTxnRequest(newTxnRequest({ success })));
+      await callOnce(connection, `${KV}Txn`, request);
       latencies.push(performance.now() - startedAt);
     }
   };
@@ -258,15 +261,20 @@ export async function fill(load: Load, puts = load.keys): Promise<Result> {
 /** Measures puts from the request for a compaction until its end. Every server gets the same history to remove. */
 export async function compact(load: CompactionLoad): Promise<CompactionResult> {
   const connection = await GrpcConnection.open(load.url);
-  const createRevision = async (): Promise<number> => {
-    const put = encodePutRequest(newPutRequest({ key: formatKey(0), value: createValue(load) }));
-    return decodePutResponse(await callOnce(connection, `${KV}Put`, put)).header?.revision ?? 0;
+  const createRevision = async (): Promise<bigint> => {
+    const put = encodeMessage(PutRequestSchema, { key: formatKey(0), value: createValue(load) });
+    return (
+      decodeMessage(PutResponseSchema, await callOnce(connection, `${KV}Put`, put)).header?.revision ?? 0n
+    );
   };
-  const compactTo = async (revision: number): Promise<void> => {
-    const request = newCompactionRequest({ revision, physical: true });
-    await callOnce(connection, `${KV}Compact`, encodeCompactionRequest(request));
+  const compactTo = async (revision: bigint): Promise<void> => {
+    await callOnce(
+      connection,
+      `${KV}Compact`,
+      encodeMessage(CompactionRequestSchema, { revision, physical: true }),
+    );
     // A hash reads the file, so it waits for any deletions that the server has only queued.
-    await callOnce(connection, Maintenance.Hash.path, new Uint8Array(0));
+    await callOnce(connection, getMethodPath(Maintenance.method.hash), new Uint8Array(0));
   };
   // A faster server has more revisions left from earlier rounds.
   await compactTo(await createRevision());
@@ -298,34 +306,63 @@ function pick(connections: readonly GrpcConnection[], client: number): GrpcConne
 const toCallError = (what: string, status: string | undefined, text: string): EnvironmentError =>
   new EnvironmentError("benchmark_failed", `${what}: status ${status}: ${text}`);
 
-function formatKey(at: number): Uint8Array {
+/** All keys have the same length. */
+function formatKey(at: number): Buffer {
   return Buffer.from(`bench/${String(at).padStart(10, "0")}`, "latin1");
 }
 
 /** Returns a value that is unique and cheap to create. */
 function createValue({ valueBytes }: Pick<Load, "valueBytes">): Uint8Array {
   const value = Buffer.alloc(valueBytes, "quorate");
-  value.write(String(performance.now()), 0, "latin1");
+  makeUnique(value, 0);
   return value;
 }
 
+function makeUnique(bytes: Buffer, valueStart: number): void {
+  bytes.write(String(performance.now()), valueStart, "latin1");
+}
+
+/**
+ * Encodes a request once, and returns a function that copies it with another key. Encoding each request would cost the
+ * generator about as much as sending it.
+ */
+function createTemplate(encode: (key: Uint8Array) => Uint8Array): (at: number) => Buffer {
+  const first = formatKey(0);
+  const template = Buffer.from(encode(first));
+  const starts: number[] = [];
+  for (let start = template.indexOf(first); start !== -1; start = template.indexOf(first, start + 1))
+    starts.push(start);
+  return (at) => {
+    const request = Buffer.from(template);
+    const key = formatKey(at);
+    for (const start of starts) request.set(key, start);
+    return request;
+  };
+}
+
 function buildRequest(method: Method, load: Load): { path: string; message: () => Uint8Array } {
-  let at = 0;
-  const key = (): Uint8Array => formatKey(at++ % load.keys);
   const value = createValue(load);
+  const rotateKeys = (encode: (key: Uint8Array) => Uint8Array): (() => Uint8Array) => {
+    const withKey = createTemplate(encode);
+    let at = 0;
+    return () => withKey(at++ % load.keys);
+  };
   switch (method) {
     case "put":
-      return { path: `${KV}Put`, message: () => encodePutRequest(newPutRequest({ key: key(), value })) };
+      return {
+        path: `${KV}Put`,
+        message: rotateKeys((key) => encodeMessage(PutRequestSchema, { key, value })),
+      };
     case "range":
     case "serializable": {
       const serializable = method === "serializable";
       return {
         path: `${KV}Range`,
-        message: () => encodeRangeRequest(newRangeRequest({ key: key(), serializable })),
+        message: rotateKeys((key) => encodeMessage(RangeRequestSchema, { key, serializable })),
       };
     }
     case "txn":
-      return { path: `${KV}Txn`, message: () => buildTxn(key(), value) };
+      return { path: `${KV}Txn`, message: rotateKeys((key) => buildTxn(key, value)) };
     default:
       return method satisfies never;
   }
@@ -333,15 +370,18 @@ function buildRequest(method: Method, load: Load): { path: string; message: () =
 
 /** Builds a transaction whose comparison always succeeds, and which then puts and reads the key. */
 function buildTxn(key: Uint8Array, value: Uint8Array): Uint8Array {
-  const compare = newCompare({
-    key,
-    target: CompareTarget.version,
-    result: CompareResult.less,
-    version: 1e9,
+  return encodeMessage(TxnRequestSchema, {
+    compare: [
+      {
+        key,
+        target: Compare_CompareTarget.VERSION,
+        result: Compare_CompareResult.LESS,
+        targetUnion: { case: "version", value: 1_000_000_000n },
+      },
+    ],
+    success: [
+      { request: { case: "requestPut", value: { key, value } } },
+      { request: { case: "requestRange", value: { key } } },
+    ],
   });
-  const success = [
-    newRequestOp({ requestPut: newPutRequest({ key, value }) }),
-    newRequestOp({ requestRange: newRangeRequest({ key }) }),
-  ];
-  return encodeTxnRequest(newTxnRequest({ compare: [compare], success }));
 }

@@ -2,13 +2,16 @@
  * Holds a growing number of waiting members at one process, measures a registration while they wait, and then wakes
  * them all.
  */
+
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import { must } from "#lib/assert.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { withBothStores } from "../both-stores.ts";
 import { runInParallel } from "../keep-alive-client.ts";
 import { GrpcConnection } from "../load/grpc-connection.ts";
@@ -78,11 +81,11 @@ async function openPolls(discoveryUrl: string): Promise<Woken> {
 async function openWatches(discoveryUrl: string): Promise<Woken> {
   const { origin, pathname } = new URL(discoveryUrl);
   const members = `/_etcd/registry${pathname}/members`;
-  const createRequest = rpc.newWatchCreateRequest({
+  const value = {
     key: utf8Encode(`${members}/`),
     rangeEnd: utf8Encode(`${members}0`),
-  });
-  const request = rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }));
+  };
+  const request = encodeMessage(rpc.WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
   const connection = await GrpcConnection.open(origin);
   const created = Promise.withResolvers<void>();
   const woken = Promise.withResolvers<void>();
@@ -91,13 +94,17 @@ async function openWatches(discoveryUrl: string): Promise<Woken> {
   const onEnd = (_: unknown, text: string): void =>
     woken.reject(new EnvironmentError("benchmark_failed", `a watch ended: ${text}`));
   const onMessage = (message: Uint8Array): void => {
-    const response = rpc.decodeWatchResponse(message);
+    const response = decodeMessage(rpc.WatchResponseSchema, message);
     if (response.canceled) onEnd(undefined, response.cancelReason);
     if (response.created && ++watches === WAITERS_PER_TOKEN) created.resolve();
     if (response.events.length > 0 && ++events === WAITERS_PER_TOKEN) woken.resolve();
   };
   for (let at = 0; at < WAITERS_PER_TOKEN; at++)
-    connection.send(connection.open(rpc.Watch.Watch.path, { onMessage, onEnd }), request, false);
+    connection.send(
+      connection.open(getMethodPath(rpc.Watch.method.watch), { onMessage, onEnd }),
+      request,
+      false,
+    );
   await Promise.race([created.promise, woken.promise]);
   return () => woken.promise.finally(() => connection.close());
 }

@@ -1,6 +1,6 @@
 /** Finds out which server listens at a URL where a member's v3 API was expected, for `ctl` and `doctor`. */
 
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { ServerProbe } from "./server-probe.ts";
 
@@ -31,7 +31,7 @@ export async function identifyServer(url: string, probe: ServerProbe): Promise<O
     return response && (response.status === 200 ? response.body : "");
   };
   const [status, version, proxy = "", members = ""] = await Promise.all([
-    probe.call(url, Maintenance.Status, {}),
+    probe.call(url, Maintenance.method.status, {}),
     ...["/version", "/v2/config/local/proxy", "/members"].map(fetchBody),
   ]);
   if (!(status instanceof RpcError)) return undefined;

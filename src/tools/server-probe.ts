@@ -2,6 +2,7 @@
  * Queries servers that may be broken or may not be etcd at all, for `ctl` and `doctor`. It never retries, and uses no
  * HTTP proxy.
  */
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { EnvironmentError } from "#lib/errors.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
@@ -29,7 +30,11 @@ export class ServerProbe {
     return probeConnection(url, this.tls, this.timeoutMs, greets);
   }
 
-  async call<Q, R>(url: string, method: RpcMethod<Q, R>, request: Q): Promise<R | RpcError> {
+  async call<I extends DescMessage, O extends DescMessage>(
+    url: string,
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+  ): Promise<MessageShape<O> | RpcError> {
     const limits = { attemptsMax: 1, receiveBytesMax: RESPONSE_BYTES_MAX, ignoresHttpProxy: true };
     const client = new GrpcClient({ endpoints: [url], tls: this.tls, isSecure: false, ...limits });
     try {

@@ -1,9 +1,16 @@
 /** All methods of etcd's v3 API. */
-import { Election } from "#wire/proto/gen/election.ts";
-import { Lock } from "#wire/proto/gen/lock.ts";
-import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc.ts";
-import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
+import { type DescMethod } from "@bufbuild/protobuf";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { Lock } from "#wire/proto/gen/lock_pb.ts";
+import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc_pb.ts";
 
-export const METHODS = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election].flatMap((service) =>
-  Object.values<RpcMethodInfo>(service),
-);
+export const METHODS: readonly DescMethod[] = [
+  KV,
+  Watch,
+  Lease,
+  Cluster,
+  Maintenance,
+  Auth,
+  Lock,
+  Election,
+].flatMap(({ methods }) => methods);

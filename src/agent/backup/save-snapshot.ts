@@ -9,7 +9,8 @@ import { isRemote } from "#lib/flags/backup-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
-import { KV, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { KV, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
 import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";
@@ -62,13 +63,13 @@ async function* receive(
   signal: AbortSignal,
   onStart: () => void,
 ) {
-  const stream = await member.stream(Maintenance.Snapshot, signal);
+  const stream = await member.stream(Maintenance.method.snapshot, signal);
   stream.write({});
   stream.end();
   let isChecked = false;
   for await (const { blob, remainingBytes } of stream) {
     if (!isChecked) {
-      for (const disk of disks) checkRoom(disk, blob.length + remainingBytes);
+      for (const disk of disks) checkRoom(disk, blob.length + toNumber(remainingBytes));
       onStart();
     }
     isChecked = true;
@@ -95,8 +96,8 @@ const CALL_TIMEOUT_MS = 5000;
 export async function readClusterHead(
   member: MemberConnection,
 ): Promise<{ readonly revision: number; readonly term: number }> {
-  const { header } = await member.call(KV.Range, ANY_KEY, performance.now() + CALL_TIMEOUT_MS);
-  return { revision: header?.revision ?? 0, term: header?.raftTerm ?? 0 };
+  const { header } = await member.call(KV.method.range, ANY_KEY, performance.now() + CALL_TIMEOUT_MS);
+  return { revision: toNumber(header?.revision ?? 0n), term: toNumber(header?.raftTerm ?? 0n) };
 }
 
 /** Explains why a member could not provide a snapshot. */

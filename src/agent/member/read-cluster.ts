@@ -5,7 +5,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 
@@ -23,14 +23,18 @@ export async function readCluster(member: Pick<MemberConnection, "call" | "endpo
   try {
     // etcd 3.4 lists members without asking a quorum, so first bring the member up to date with a linearizable read.
     // Even a denied read has that effect, because etcd checks the permission afterwards.
-    await member.call(rpc.KV.Range, ANY_KEY, deadline).catch(ignoreDenial);
-    const { header, members } = await member.call(rpc.Cluster.MemberList, { linearizable: true }, deadline);
-    const status = await member.call(rpc.Maintenance.Status, {}, deadline).catch(ignoreDenial);
-    if (header === undefined || !members.some(({ id }) => id === header.memberId))
+    await member.call(rpc.KV.method.range, ANY_KEY, deadline).catch(ignoreDenial);
+    const { header, members } = await member.call(
+      rpc.Cluster.method.memberList,
+      { linearizable: true },
+      deadline,
+    );
+    const status = await member.call(rpc.Maintenance.method.status, {}, deadline).catch(ignoreDenial);
+    if (header === undefined || !members.some(({ ID }) => ID === header.memberId))
       throw new EnvironmentError("cluster_unavailable", `${member.endpoint} was removed from its cluster`);
     return {
       clusterId: formatId(header.clusterId),
-      members: members.map(toReportedMember),
+      members: members.map(toMember).map(toReportedMember),
       isLeader: status === undefined || status.leader === header.memberId,
       leader: status?.leader ? formatId(status.leader) : undefined,
       alarms: status?.errors.flatMap(parseAlarm).toSorted(compareAlarms).slice(0, ALARMS_MAX),
@@ -75,6 +79,11 @@ function parseAlarm(error: string): readonly ReportedAlarm[] {
 /** Sorts NOSPACE alarms last, so that many of them cannot push a more serious alarm off the list. */
 function compareAlarms(a: ReportedAlarm, b: ReportedAlarm): number {
   return Number(a.type === "NOSPACE") - Number(b.type === "NOSPACE");
+}
+
+/** Converts a member as the v3 API lists it. */
+export function toMember({ ID, name, peerURLs, clientURLs, isLearner }: rpc.Member): Member {
+  return { id: ID, name, peerUrls: peerURLs, clientUrls: clientURLs, isLearner };
 }
 
 /** Converts a member for a report, leaving out the URLs that other machines cannot use. */

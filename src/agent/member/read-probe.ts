@@ -9,7 +9,7 @@ import { GrpcClient } from "#wire/client/grpc-client.ts";
 import { UnprocessedError } from "#wire/client/grpc-client-stream.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { ANY_KEY } from "#wire/etcd/member-connection.ts";
-import { Cluster, KV } from "#wire/proto/gen/rpc.ts";
+import { Cluster, KV } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { openClientPort } from "./member-status.ts";
@@ -96,8 +96,8 @@ export class ReadProbe {
     const client = this.#connect(url, tls);
     const options = { timeoutMs, metadata: { hasleader: "true" } };
     try {
-      if (listsMembers) await client.call(Cluster.MemberList, { linearizable: true }, options);
-      else await client.call(KV.Range, ANY_KEY, options);
+      if (listsMembers) await client.call(Cluster.method.memberList, { linearizable: true }, options);
+      else await client.call(KV.method.range, ANY_KEY, options);
       return "answered";
     } catch (error) {
       if (error instanceof UnprocessedError) throw new EnvironmentError("peer_unreachable", error.message);

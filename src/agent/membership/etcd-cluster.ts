@@ -5,12 +5,13 @@
 
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { Auth, Cluster } from "#wire/proto/gen/rpc.ts";
+import { Auth, Cluster } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterLocation, OpenCluster } from "../machine.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
+import { toMember } from "../member/read-cluster.ts";
 import { listMemberPeerUrls, listVoters } from "../rules/members.ts";
 import { LEFT_KEY } from "../rules/membership/join-record.ts";
 import type { Admission, JoinLock, Survey } from "../rules/membership/survey.ts";
@@ -82,29 +83,29 @@ export class EtcdCluster implements OpenCluster {
     const { member, members } = await this.#stuck.watch(
       this.#surveyedLink.call(
         "cannot add this machine",
-        Cluster.MemberAdd,
-        { peerUrls, isLearner },
+        Cluster.method.memberAdd,
+        { peerURLs: [...peerUrls], isLearner },
         timeoutMs,
       ),
       this.#surveyedLink.describeLeadership(this.#members, this.#serving),
     );
     if (member === undefined)
       throw new EnvironmentError("peer_answer", "the cluster did not return the added member");
-    return { memberId: formatId(member.id), members: members.map(withHexId) };
+    return { memberId: formatId(member.ID), members: members.map(toMember).map(withHexId) };
   }
 
   async remove(id: string, timeoutMs: number): Promise<void> {
     await this.#surveyedLink.call(
       `cannot remove member ${id}`,
-      Cluster.MemberRemove,
-      { id: toNumericId(id) },
+      Cluster.method.memberRemove,
+      { ID: toNumericId(id) },
       timeoutMs,
     );
   }
 
   async promote(id: string, timeoutMs: number): Promise<void> {
     const problem = `cannot promote learner ${id}`;
-    await this.#surveyedLink.call(problem, Cluster.MemberPromote, { id: toNumericId(id) }, timeoutMs);
+    await this.#surveyedLink.call(problem, Cluster.method.memberPromote, { ID: toNumericId(id) }, timeoutMs);
   }
 
   /** Whether `quorate leave` or a shrink has removed the member. */
@@ -132,7 +133,7 @@ export class EtcdCluster implements OpenCluster {
    * Checks that the credentials have the root role, which member changes need, by making a call that changes nothing.
    */
   async checkRole(): Promise<void> {
-    await this.#surveyedLink.call(undefined, Auth.RoleList, {});
+    await this.#surveyedLink.call(undefined, Auth.method.roleList, {});
   }
 
   close(): void {

@@ -1,16 +1,19 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
 
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
 import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
 import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
 import type { TxnOperation } from "#wire/etcd/keyspace.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { classifyClientFailure } from "../member/cluster-access.ts";
+import { toMember } from "../member/read-cluster.ts";
 import { listVoters } from "../rules/members.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 import {
@@ -46,12 +49,12 @@ export class MemberLink {
   }
 
   /** Calls the member. @param problem The start of the error message, as for `withClusterErrors`. */
-  call<Q, R>(
+  call<I extends DescMessage, O extends DescMessage>(
     problem: string | undefined,
-    method: ClientMethod<Q, R>,
-    request: Q,
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
     timeoutMs = TIMEOUT_MS,
-  ): Promise<R> {
+  ): Promise<MessageShape<O>> {
     return withClusterErrors(problem, this.#call(method, request, { timeoutMs }));
   }
 
@@ -63,13 +66,13 @@ export class MemberLink {
     Pick<Survey, "members" | "record" | "alarm" | "term"> & { readonly leaderId: string }
   > {
     const record = parseJoinRecord(await this.get(JOIN_RECORD_KEY));
-    const { members } = await this.call(undefined, Cluster.MemberList, { linearizable: true });
-    const { leader, raftTerm, errors } = await this.call(undefined, Maintenance.Status, {});
+    const { members } = await this.call(undefined, Cluster.method.memberList, { linearizable: true });
+    const { leader, raftTerm, errors } = await this.call(undefined, Maintenance.method.status, {});
     return {
-      members: members.map(withHexId),
+      members: members.map(toMember).map(withHexId),
       record,
       alarm: getAlarmAdvice(errors),
-      term: raftTerm,
+      term: toNumber(raftTerm),
       leaderId: formatId(leader),
     };
   }
@@ -119,12 +122,13 @@ export class MemberLink {
       voters: listVoters(members).map(({ id }) => id),
       answering,
       leavingId,
-      moveTo: (targetId) => this.call(undefined, Maintenance.MoveLeader, { targetId: toNumericId(targetId) }),
+      moveTo: (targetId) =>
+        this.call(undefined, Maintenance.method.moveLeader, { targetID: toNumericId(targetId) }),
     };
   }
 
   readonly #call: EtcdClient["call"] = async (method, request, { timeoutMs }) => {
-    if (this.failure !== undefined && method.path !== Lease.LeaseRevoke.path)
+    if (this.failure !== undefined && method.name !== Lease.method.leaseRevoke.name)
       throw createUnavailableError(this.failure);
     try {
       return await this.connection.call(method, request, performance.now() + timeoutMs);

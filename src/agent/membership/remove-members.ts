@@ -7,7 +7,7 @@ import { formatDuration } from "#lib/flags/flags.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { requestMember } from "#wire/client/http-client.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, Maintenance } from "#wire/proto/gen/rpc.ts";
+import { Cluster, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
@@ -172,8 +172,8 @@ export class LeaderCluster implements ShrinkingCluster {
   async remove(id: string, timeoutMs: number): Promise<void> {
     const call = this.link.call(
       `cannot remove member ${id}`,
-      Cluster.MemberRemove,
-      { id: toNumericId(id) },
+      Cluster.method.memberRemove,
+      { ID: toNumericId(id) },
       timeoutMs,
     );
     await this.#stuck.watch(call, this.link.describeLeadership(this.#members, this.#answering, id));
@@ -181,7 +181,12 @@ export class LeaderCluster implements ShrinkingCluster {
 
   async moveLeader(targetId: string, timeoutMs: number): Promise<void> {
     const problem = `cannot make ${targetId} the leader`;
-    await this.link.call(problem, Maintenance.MoveLeader, { targetId: toNumericId(targetId) }, timeoutMs);
+    await this.link.call(
+      problem,
+      Maintenance.method.moveLeader,
+      { targetID: toNumericId(targetId) },
+      timeoutMs,
+    );
   }
 
   async markLeft({ id, name }: ReportedMember): Promise<void> {

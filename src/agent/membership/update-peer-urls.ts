@@ -7,7 +7,7 @@
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { Cluster, KV } from "#wire/proto/gen/rpc_pb.ts";
 import { toNumericId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection, withScope } from "../abort.ts";
@@ -15,6 +15,7 @@ import type { AgentContext } from "../agent-context.ts";
 import type { ClusterLocation } from "../machine.ts";
 import { openClusterAccess, openMember } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
+import { toMember } from "../member/read-cluster.ts";
 import { type RelayRoute, relayMessages } from "../member/relay-messages.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { type Contact, toContact } from "../rules/contact.ts";
@@ -249,12 +250,20 @@ function openMemberList(connection: MemberConnection): MemberList {
   return {
     async read() {
       // etcd 3.4 has no linearizable member list, but the list is current after a linearizable read.
-      await connection.call(KV.Range, newRangeRequest({ key: Buffer.from(JOIN_RECORD_KEY) }), getDeadline());
-      const { members } = await connection.call(Cluster.MemberList, { linearizable: true }, getDeadline());
-      return members.map(withHexId);
+      await connection.call(KV.method.range, { key: Buffer.from(JOIN_RECORD_KEY) }, getDeadline());
+      const { members } = await connection.call(
+        Cluster.method.memberList,
+        { linearizable: true },
+        getDeadline(),
+      );
+      return members.map(toMember).map(withHexId);
     },
     async update({ id, peerUrls }) {
-      await connection.call(Cluster.MemberUpdate, { id: toNumericId(id), peerUrls }, getDeadline());
+      await connection.call(
+        Cluster.method.memberUpdate,
+        { ID: toNumericId(id), peerURLs: [...peerUrls] },
+        getDeadline(),
+      );
     },
   };
 }

@@ -1,13 +1,14 @@
 /** Connects `runUpkeep` to a real member. */
 
 import { setMaxListeners } from "node:events";
+import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
 import type { ReportFacts } from "#client/signed/next-report.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { toNumericId } from "#wire/proto/member-id.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { withConnection } from "../abort.ts";
 import type { Upkeep } from "../agent-context.ts";
 import { keepBackingUp } from "../backup/keep-backing-up.ts";
@@ -119,7 +120,11 @@ export function openMaintenance(
   signal: AbortSignal,
 ): Maintenance {
   const connect = createOwnConnector(settings, identity, signal);
-  const call = async <Q, R>(method: ClientMethod<Q, R>, request: Q, timeoutMs: number): Promise<void> => {
+  const call = async <I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    timeoutMs: number,
+  ): Promise<void> => {
     const member = await connect();
     await withConnection(member, signal, () => member.call(method, request, performance.now() + timeoutMs));
   };
@@ -127,27 +132,29 @@ export function openMaintenance(
     compact: (revision) =>
       withClusterErrors(
         `cannot compact revision ${revision}`,
-        call(rpc.KV.Compact, { revision, physical: true }, REWRITE_TIMEOUT_MS).catch(ignoreCompacted),
+        call(rpc.KV.method.compact, { revision: BigInt(revision), physical: true }, REWRITE_TIMEOUT_MS).catch(
+          ignoreCompacted,
+        ),
       ),
     defragment: () =>
       withClusterErrors(
         "cannot defragment the member",
-        call(rpc.Maintenance.Defragment, {}, REWRITE_TIMEOUT_MS),
+        call(rpc.Maintenance.method.defragment, {}, REWRITE_TIMEOUT_MS),
       ),
     moveLeader: (targetId) =>
       withClusterErrors(
         `cannot make ${targetId} the leader`,
-        call(rpc.Maintenance.MoveLeader, { targetId: toNumericId(targetId) }, CALL_TIMEOUT_MS),
+        call(rpc.Maintenance.method.moveLeader, { targetID: toNumericId(targetId) }, CALL_TIMEOUT_MS),
       ),
     disarm(memberId) {
       const request = {
-        action: rpc.AlarmAction.deactivate,
-        memberId: toNumericId(memberId),
-        alarm: rpc.AlarmType.nospace,
+        action: rpc.AlarmRequest_AlarmAction.DEACTIVATE,
+        memberID: toNumericId(memberId),
+        alarm: rpc.AlarmType.NOSPACE,
       };
       return withClusterErrors(
         "cannot disarm the alarm",
-        call(rpc.Maintenance.Alarm, request, CALL_TIMEOUT_MS),
+        call(rpc.Maintenance.method.alarm, request, CALL_TIMEOUT_MS),
       );
     },
   };

@@ -12,18 +12,11 @@ import { KEEPALIVE_MS_MIN } from "#wire/client/grpc-channel.ts";
 import { type GrpcCallOptions, GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { retryCall } from "#wire/client/retry-call.ts";
 import { chooseTrust } from "#wire/pki/trust.ts";
+import { toNumber } from "#wire/proto/codec.ts";
 import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
-import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
-import {
-  KV,
-  newPutRequest,
-  newRangeRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-  Watch,
-} from "#wire/proto/gen/rpc.ts";
+import { Event_EventType, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { KV, Watch } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Encoded } from "#wire/proto/wire.ts";
 import type { DiscoveryV3Config } from "./config.ts";
 
 export interface RegistryPair {
@@ -114,16 +107,16 @@ class GrpcDiscovery implements DiscoveryRpc {
   }
 
   async range(key: string, rangeEnd = ""): ReturnType<DiscoveryRpc["range"]> {
-    const request = newRangeRequest({ key: utf8Encode(key), rangeEnd: utf8Encode(rangeEnd) });
+    const request = { key: utf8Encode(key), rangeEnd: utf8Encode(rangeEnd) };
     const { header, kvs } = await this.#withFailover((options) =>
-      this.#client.call(KV.Range, request, options),
+      this.#client.call(KV.method.range, request, options),
     );
-    return { revision: header?.revision ?? 0, pairs: kvs.map(toRegistryPair) };
+    return { revision: toNumber(header?.revision ?? 0n), pairs: kvs.map(toRegistryPair) };
   }
 
   async put(key: string, value: string): Promise<void> {
-    const request = newPutRequest({ key: utf8Encode(key), value: utf8Encode(value) });
-    await this.#withFailover((options) => this.#client.call(KV.Put, request, options));
+    const request = { key: utf8Encode(key), value: utf8Encode(value) };
+    await this.#withFailover((options) => this.#client.call(KV.method.put, request, options));
   }
 
   async *watch(
@@ -134,17 +127,21 @@ class GrpcDiscovery implements DiscoveryRpc {
   ): AsyncGenerator<readonly RegistryEvent[], void, void> {
     try {
       const endpoint = this.#config.endpoints[this.#current];
-      const stream = await this.#client.stream(Watch.Watch, { endpoint, signal, metadata: METADATA });
-      const create = { key: utf8Encode(key), rangeEnd: utf8Encode(rangeEnd), startRevision };
-      stream.write(newWatchRequest({ createRequest: newWatchCreateRequest(create) }));
+      const stream = await this.#client.stream(Watch.method.watch, { endpoint, signal, metadata: METADATA });
+      const value = {
+        key: utf8Encode(key),
+        rangeEnd: utf8Encode(rangeEnd),
+        startRevision: BigInt(startRevision),
+      };
+      stream.write({ requestUnion: { case: "createRequest", value } });
       for await (const { canceled, cancelReason, compactRevision, events } of stream) {
         if (canceled) {
-          const why = compactRevision > 0 ? `history is compacted up to ${compactRevision}` : cancelReason;
+          const why = compactRevision > 0n ? `history is compacted up to ${compactRevision}` : cancelReason;
           throw new RpcError(Code.canceled, `the watch was cancelled: ${why}`);
         }
         yield events.map(({ type, kv }) => ({
           ...(kv === undefined ? NO_PAIR : toRegistryPair(kv)),
-          type: type === EventType.delete ? "delete" : "put",
+          type: type === Event_EventType.DELETE ? "delete" : "put",
         }));
       }
       throw new RpcError(Code.unavailable, "the watch has ended");
@@ -192,10 +189,12 @@ class GrpcDiscovery implements DiscoveryRpc {
 const NO_PAIR: RegistryPair = { key: "", value: "", createRevision: 0 };
 
 /** Decodes a pair, and trims its key and value as etcd does. */
-function toRegistryPair(kv: KeyValue | Encoded): RegistryPair {
-  if ("encoded" in kv) return NO_PAIR;
-  const { key, value, createRevision } = kv;
-  return { key: utf8Decode(key).trim(), value: utf8Decode(value).trim(), createRevision };
+function toRegistryPair({ key, value, createRevision }: KeyValue): RegistryPair {
+  return {
+    key: utf8Decode(key).trim(),
+    value: utf8Decode(value).trim(),
+    createRevision: toNumber(createRevision),
+  };
 }
 
 function readTls(config: DiscoveryV3Config): GrpcClientOptions["tls"] {

@@ -4,10 +4,11 @@
  * Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { type ResponseHeader, ResponseHeaderSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
 import { isDnsToken, isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { getIdForProtocol } from "../rules/member-id.ts";
@@ -112,14 +113,13 @@ function buildAllPairs(cluster: TokenCluster, { token, prefix }: TokenRange): re
 }
 
 export function toV3KeyValue({ key, value, revision }: V3Pair): KeyValue {
-  return {
+  return create(KeyValueSchema, {
     key: encodeLatin1(key),
     value: utf8Encode(value),
-    createRevision: revision,
-    modRevision: revision,
-    version: 1,
-    lease: 0n,
-  };
+    createRevision: BigInt(revision),
+    modRevision: BigInt(revision),
+    version: 1n,
+  });
 }
 
 /** The service has no real cluster or member ID, so both are "quorate" in ASCII. */
@@ -127,5 +127,10 @@ const SERVICE_ID = 0x71_75_6f_72_61_74_65n;
 
 /** Returns the header of a response. `revision` is the token's last index. */
 export function buildV3Header(revision: number): ResponseHeader {
-  return { clusterId: SERVICE_ID, memberId: SERVICE_ID, revision, raftTerm: 1 };
+  return create(ResponseHeaderSchema, {
+    clusterId: SERVICE_ID,
+    memberId: SERVICE_ID,
+    revision: BigInt(revision),
+    raftTerm: 1n,
+  });
 }

@@ -1,10 +1,17 @@
 /** Implements Range and Put of etcd's KV service on the registry. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { create } from "@bufbuild/protobuf";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
-import type { PutRequest, PutResponse, RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
+import {
+  type PutRequest,
+  type PutResponse,
+  PutResponseSchema,
+  type RangeRequest,
+  type RangeResponse,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import { isDnsToken, type MemberId, type Token } from "../rules/cluster.ts";
@@ -82,7 +89,10 @@ export class RegistryKv {
           : await this.#putMember(key.token, key.id, value, call);
       const range = request.prevKv && !created ? parseTokenRange(request.key, new Uint8Array()) : undefined;
       const [before] = range === undefined ? [] : listPairs(cluster, range);
-      return { header: buildV3Header(index), prevKv: before && toV3KeyValue(before) };
+      return create(PutResponseSchema, {
+        header: buildV3Header(index),
+        prevKv: before && toV3KeyValue(before),
+      });
     } catch (error) {
       throw toDiscoveryRpcError(this.#services, call, error);
     }

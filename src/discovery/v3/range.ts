@@ -1,12 +1,15 @@
 /** Applies the options of a RangeRequest to a token's keys, of which there are at most a few thousand. Pure. */
+
+import { create } from "@bufbuild/protobuf";
+import { toNumber } from "#wire/proto/codec.ts";
 import {
-  newRangeResponse,
   type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
   type RangeResponse,
+  RangeResponseSchema,
   type ResponseHeader,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { toV3KeyValue, type V3Pair } from "./keys.ts";
 
@@ -22,31 +25,36 @@ export function buildRangeResponse(
   header: ResponseHeader,
 ): RangeResponse {
   const { sortTarget, sortOrder, revision, limit } = request;
-  if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
+  if (sortTarget < RangeRequest_SortTarget.KEY || sortTarget > RangeRequest_SortTarget.VALUE)
+    throw RPC_ERRORS.invalidSortOption;
   if (revision > header.revision) throw RPC_ERRORS.futureRevision;
   // Keys are never modified, so a past revision consists of the keys created up to then.
-  const existing = revision <= 0 ? pairs : pairs.filter((pair) => pair.revision <= revision);
-  if (request.countOnly) return newRangeResponse({ header, count: existing.length });
+  const existing = revision <= 0n ? pairs : pairs.filter((pair) => pair.revision <= revision);
+  const count = BigInt(existing.length);
+  if (request.countOnly) return create(RangeResponseSchema, { header, count });
   const chosen = existing.filter((pair) => isWanted(pair, request));
   // In etcd, a sort target without an order implies ascending order.
-  const isSorted = sortOrder !== SortOrder.none || sortTarget !== SortTarget.key;
-  if (isSorted) chosen.sort(createComparator(sortTarget, sortOrder === SortOrder.descend));
-  const shown = limit > 0 ? chosen.slice(0, limit) : chosen;
+  const isSorted = sortOrder !== RangeRequest_SortOrder.NONE || sortTarget !== RangeRequest_SortTarget.KEY;
+  if (isSorted) chosen.sort(createComparator(sortTarget, sortOrder === RangeRequest_SortOrder.DESCEND));
+  const shown = limit > 0n ? chosen.slice(0, toNumber(limit)) : chosen;
   const kvs = shown.map((pair) => toV3KeyValue(request.keysOnly ? { ...pair, value: "" } : pair));
-  return { header, kvs, more: shown.length < chosen.length, count: existing.length };
+  return create(RangeResponseSchema, { header, kvs, more: shown.length < chosen.length, count });
 }
 
 function isWanted({ revision }: V3Pair, request: RangeRequest): boolean {
-  const least = Math.max(request.minModRevision, request.minCreateRevision);
-  const most = [request.maxModRevision, request.maxCreateRevision].filter((bound) => bound > 0);
-  return revision >= least && most.every((bound) => revision <= bound);
+  const least = [request.minModRevision, request.minCreateRevision];
+  const most = [request.maxModRevision, request.maxCreateRevision].filter((bound) => bound > 0n);
+  return least.every((bound) => revision >= bound) && most.every((bound) => revision <= bound);
 }
 
-function createComparator(target: number, isDescending: boolean): (a: V3Pair, b: V3Pair) => number {
+function createComparator(
+  target: RangeRequest_SortTarget,
+  isDescending: boolean,
+): (a: V3Pair, b: V3Pair) => number {
   const sortKey = (pair: V3Pair): string | number => {
-    if (target === SortTarget.key) return pair.key;
-    if (target === SortTarget.value) return pair.value;
-    return target === SortTarget.version ? 1 : pair.revision;
+    if (target === RangeRequest_SortTarget.KEY) return pair.key;
+    if (target === RangeRequest_SortTarget.VALUE) return pair.value;
+    return target === RangeRequest_SortTarget.VERSION ? 1 : pair.revision;
   };
   const direction = isDescending ? -1 : 1;
   return (a, b) => {

@@ -1,10 +1,21 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
-import { bidiStream, type Method, type Methods, unary } from "#wire/grpc/service.ts";
-import { Health, newHealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
-import { Auth, KV, Watch } from "#wire/proto/gen/rpc.ts";
+import { bidiStream, type Method, type Methods, type ServerCall, unary } from "#wire/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { Health, HealthCheckResponse_ServingStatus } from "#wire/proto/gen/health_pb.ts";
+import {
+  Auth,
+  KV,
+  Watch,
+  type WatchRequest,
+  WatchRequestSchema,
+  type WatchResponse,
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
 import { isKey } from "../access/key-file.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import { buildV3Header } from "./keys.ts";
@@ -12,6 +23,8 @@ import { RegistryKv } from "./kv.ts";
 import { UNSUPPORTED_METHOD } from "./rpc-errors.ts";
 import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
+/** A real watch request has one nested message. Decoding thousands of repetitions would make other clients wait. */
+const NESTED_MAX = 16;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const UNSUPPORTED: Method = {
   type: "unary",
@@ -26,44 +39,51 @@ export function createV3Methods(services: ProtocolServices): Methods {
   const watches = trackWatches(services.discovery, services.logger);
 
   return new Map<string, Method>([
+    serveUnary(
+      KV.method.range,
+      (request, call) => kv.range(request, call),
+      () => USUAL_BYTES,
+    ),
+    serveUnary(KV.method.put, (request, call) => kv.put(request, call)),
+    [getMethodPath(KV.method.deleteRange), UNSUPPORTED],
+    [getMethodPath(KV.method.txn), UNSUPPORTED],
+    [getMethodPath(KV.method.compact), UNSUPPORTED],
     [
-      KV.Range.path,
-      unary(
-        KV.Range.decodeRequest,
-        KV.Range.encodeResponse,
-        (request, call) => kv.range(request, call),
-        () => USUAL_BYTES,
+      getMethodPath(Watch.method.watch),
+      bidiStream(
+        decodeWatchRequest,
+        (response: WatchResponse) => encodeMessage(WatchResponseSchema, response),
+        (stream) => new TokenWatchStream(stream, services, watches).start(),
       ),
     ],
-    [
-      KV.Put.path,
-      unary(KV.Put.decodeRequest, KV.Put.encodeResponse, (request, call) => kv.put(request, call)),
-    ],
-    [KV.DeleteRange.path, UNSUPPORTED],
-    [KV.Txn.path, UNSUPPORTED],
-    [KV.Compact.path, UNSUPPORTED],
-    [
-      Watch.Watch.path,
-      bidiStream(Watch.Watch.decodeRequest, Watch.Watch.encodeResponse, (stream) =>
-        new TokenWatchStream(stream, services, watches).start(),
-      ),
-    ],
-    [
-      Auth.Authenticate.path,
-      unary(Auth.Authenticate.decodeRequest, Auth.Authenticate.encodeResponse, ({ password }) => {
-        // A member that was configured with a user continues without authentication after this error.
-        if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
-        // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
-        // and is subject to the rate limit.
-        return { header: buildV3Header(services.discovery.baseIndex), token: password };
-      }),
-    ],
-    [
-      Health.Check.path,
-      unary(Health.Check.decodeRequest, Health.Check.encodeResponse, ({ service }) => {
-        if (service !== "") throw UNKNOWN_SERVICE;
-        return newHealthCheckResponse({ status: ServingStatus.serving });
-      }),
-    ],
+    serveUnary(Auth.method.authenticate, ({ password }) => {
+      // A member that was configured with a user continues without authentication after this error.
+      if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
+      // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
+      // and is subject to the rate limit.
+      return { header: buildV3Header(services.discovery.baseIndex), token: password };
+    }),
+    serveUnary(Health.method.check, ({ service }) => {
+      if (service !== "") throw UNKNOWN_SERVICE;
+      return { status: HealthCheckResponse_ServingStatus.SERVING };
+    }),
   ]);
+}
+
+/** @throws RpcError requestTooLarge; RefusedError malformed_message */
+function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
+  let nested = 0;
+  return decodeMessage(WatchRequestSchema, bytes, () => {
+    if (++nested > NESTED_MAX) throw RPC_ERRORS.requestTooLarge;
+  });
+}
+
+function serveUnary<I extends DescMessage, O extends DescMessage>(
+  method: RpcMethod<I, O>,
+  handle: (request: MessageShape<I>, call: ServerCall) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
+  estimateBytes?: () => number,
+): [path: string, Method] {
+  const decode = (bytes: Uint8Array): MessageShape<I> => decodeMessage(method.input, bytes);
+  const encode = (response: MessageInitShape<O>): Uint8Array => encodeMessage(method.output, response);
+  return [getMethodPath(method), unary(decode, encode, handle, estimateBytes)];
 }

@@ -3,18 +3,20 @@
  * list is the complete history, so a watch is never cancelled as compacted, which would send etcd into a busy loop.
  */
 
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { type Event, EventType, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Event_EventType, type EventSchema } from "#wire/proto/gen/kv_pb.ts";
 import {
-  FilterType,
-  newWatchResponse,
   type WatchCreateRequest,
+  WatchCreateRequest_FilterType,
   type WatchRequest,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { SIZES } from "../config/memory-plan.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
@@ -41,7 +43,7 @@ const EVENTS_MAX = 100;
 /** The interval of progress notifications, the same as in etcd. */
 const PROGRESS_MS = 600_000;
 /** The watch ID in responses that concern the whole stream or a rejected watch. */
-const NO_ID = -1;
+const NO_ID = -1n;
 /** Delays the error for a client at its limit, because the client retries immediately. */
 const REJECT_DELAY_MS = 2000;
 
@@ -78,8 +80,8 @@ interface WatchOptions
 function toWatchOptions(request: WatchCreateRequest): WatchOptions {
   const { watchId, startRevision, progressNotify, prevKv, filters } = request;
   const range = parseTokenRange(request.key, request.rangeEnd);
-  const wantsPuts = !filters.includes(FilterType.noput);
-  const wantsDeletes = !filters.includes(FilterType.nodelete);
+  const wantsPuts = !filters.includes(WatchCreateRequest_FilterType.NOPUT);
+  const wantsDeletes = !filters.includes(WatchCreateRequest_FilterType.NODELETE);
   const keyBytes = request.key.length + request.rangeEnd.length;
   return { watchId, startRevision, progressNotify, prevKv, range, keyBytes, wantsPuts, wantsDeletes };
 }
@@ -88,8 +90,8 @@ export class TokenWatchStream {
   readonly #stream: ServerStream<WatchRequest, WatchResponse>;
   readonly #services: ProtocolServices;
   readonly #allWatches: Watches;
-  readonly #watches = new Map<number, OpenWatch>();
-  #nextId = 0;
+  readonly #watches = new Map<bigint, OpenWatch>();
+  #nextId = 0n;
   /** False while backpressure or the lane holds back events. */
   isReading = true;
   #isCreating = false;
@@ -136,9 +138,9 @@ export class TokenWatchStream {
     this.#close();
   }
 
-  send(fields: Partial<WatchResponse>): void {
+  send(fields: MessageInitShape<typeof WatchResponseSchema>): void {
     const header = buildV3Header(this.getRevision(fields.watchId));
-    if (this.#stream.write(newWatchResponse({ header, ...fields }))) return;
+    if (this.#stream.write(create(WatchResponseSchema, { ...fields, header }))) return;
     this.isReading = false;
     this.#applyBackpressure();
   }
@@ -153,24 +155,24 @@ export class TokenWatchStream {
     return Math.max(this.#services.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
   }
 
-  #onRequest({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
-    if (createRequest !== undefined) {
+  #onRequest({ requestUnion: request }: WatchRequest): void {
+    if (request.case === "createRequest") {
       // Watches are created one at a time to keep the responses in request order.
       this.#isCreating = true;
       this.#applyBackpressure();
-      this.#create(toWatchOptions(createRequest))
+      this.#create(toWatchOptions(request.value))
         .finally(() => {
           this.#isCreating = false;
           this.#applyBackpressure();
         })
         .catch((error: unknown) => this.fail(error));
-    } else if (cancelRequest !== undefined) {
-      const { watchId } = cancelRequest;
+    } else if (request.case === "cancelRequest") {
+      const { watchId } = request.value;
       const watch = this.#watches.get(watchId);
       if (watch === undefined) return;
       this.#forget(watch);
       this.send({ watchId, canceled: true });
-    } else if (progressRequest !== undefined && this.isReading) this.send({ watchId: NO_ID });
+    } else if (request.case === "progressRequest" && this.isReading) this.send({ watchId: NO_ID });
   }
 
   async #create(request: WatchOptions): Promise<void> {
@@ -179,7 +181,7 @@ export class TokenWatchStream {
     if (isSignedToken(range.token)) return this.#rejectWatch(SIGNED_ONLY);
     if (this.#watches.size >= PER_STREAM_MAX)
       return this.#rejectWatch(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
-    if (this.#watches.has(request.watchId) && request.watchId !== 0)
+    if (this.#watches.has(request.watchId) && request.watchId !== 0n)
       return this.#rejectWatch("mvcc: duplicate watch ID provided on the WatchStream");
     const found = await this.#services.discovery.find(range.token);
     if (this.#isClosed) return;
@@ -193,8 +195,8 @@ export class TokenWatchStream {
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
   }
 
-  #assignId({ watchId }: WatchOptions): number {
-    if (watchId !== 0) return watchId;
+  #assignId({ watchId }: WatchOptions): bigint {
+    if (watchId !== 0n) return watchId;
     while (this.#watches.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
@@ -265,7 +267,7 @@ export class TokenWatchStream {
 }
 
 class OpenWatch {
-  readonly id: number;
+  readonly id: bigint;
   readonly token: Token;
   readonly wantsProgress: boolean;
   /** Its size in the memory budget. */
@@ -280,7 +282,7 @@ class OpenWatch {
 
   constructor(
     stream: TokenWatchStream,
-    id: number,
+    id: bigint,
     range: TokenRange,
     request: WatchOptions,
     revision: number,
@@ -293,7 +295,7 @@ class OpenWatch {
     this.#options = request;
     this.bytes = SIZES.watch + request.keyBytes;
     this.wantsProgress = request.progressNotify;
-    this.#next = request.startRevision > 0 ? request.startRevision : revision + 1;
+    this.#next = request.startRevision > 0n ? toNumber(request.startRevision) : revision + 1;
   }
 
   notify({ before, after }: ClusterChange, index: number): void {
@@ -330,9 +332,13 @@ class OpenWatch {
     const modRevision = this.#stream.getRevision(this.id);
     if (modRevision < this.#next || !this.#options.wantsDeletes) return;
     this.#next = modRevision + 1;
-    const events = listPairs(before, this.#range).map((pair): Event => {
-      const kv = newKeyValue({ key: encodeLatin1(pair.key), modRevision });
-      return { type: EventType.delete, kv, prevKv: this.#options.prevKv ? toV3KeyValue(pair) : undefined };
+    const events = listPairs(before, this.#range).map((pair) => {
+      const kv = { key: encodeLatin1(pair.key), modRevision: BigInt(modRevision) };
+      return {
+        type: Event_EventType.DELETE,
+        kv,
+        prevKv: this.#options.prevKv ? toV3KeyValue(pair) : undefined,
+      };
     });
     if (events.length > 0) this.#stream.send({ watchId: this.id, events });
   }
@@ -348,6 +354,6 @@ class OpenWatch {
   }
 }
 
-function toPutEvent(pair: V3Pair): Event {
-  return { type: EventType.put, kv: toV3KeyValue(pair), prevKv: undefined };
+function toPutEvent(pair: V3Pair): MessageInitShape<typeof EventSchema> {
+  return { type: Event_EventType.PUT, kv: toV3KeyValue(pair) };
 }

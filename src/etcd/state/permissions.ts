@@ -11,12 +11,12 @@
 
 import { unreachable } from "#lib/assert.ts";
 import {
-  AlarmAction,
+  AlarmRequest_AlarmAction,
   type DeleteRangeRequest,
   type PutRequest,
   type RequestOp,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { AuthCaller } from "./auth/caller.ts";
 import type { V3Command } from "./command.ts";
@@ -40,14 +40,14 @@ export function checkApplied(
 ): void {
   if (command.kind === "txn") checkAppliedTxn(state, caller, command.request);
   // etcd 3.4 rejects even root if the auth revision has changed since the request was made.
-  else if (command.kind === "leaseRevoke" && hasOldMembers) checkEachKey(state, caller, command.request.id);
+  else if (command.kind === "leaseRevoke" && hasOldMembers) checkEachKey(state, caller, command.request.ID);
   else checkSimple(state, caller, command);
 }
 
 /** Checks a transaction's top-level ranges. Only the serving member does this, in addition to `checkApplied`. */
 export function checkReads({ auth }: Permissions, caller: AuthCaller, request: TxnRequest): void {
-  for (const { requestRange: range } of listOps(request)) {
-    if (range !== undefined) auth.checkRead(caller, range.key, range.rangeEnd);
+  for (const op of listOps(request)) {
+    if (op.case === "requestRange") auth.checkRead(caller, op.value.key, op.value.rangeEnd);
   }
 }
 
@@ -63,7 +63,7 @@ export function checkProposal(state: Permissions, caller: AuthCaller, command: V
       checkWholeTxn(state, caller, command.request);
       return;
     case "alarm":
-      if (command.request.action !== AlarmAction.get) auth.checkAdmin(caller);
+      if (command.request.action !== AlarmRequest_AlarmAction.GET) auth.checkAdmin(caller);
       return;
     case "compaction":
       auth.checkAdmin(caller);
@@ -80,12 +80,12 @@ export function checkProposal(state: Permissions, caller: AuthCaller, command: V
 
 /** Whether `checkProposal` is stricter than `checkApplied` for this command, and so needs current state. */
 export function needsCurrentAuthState(command: V3Command): boolean {
-  if (command.kind === "alarm") return command.request.action !== AlarmAction.get;
+  if (command.kind === "alarm") return command.request.action !== AlarmRequest_AlarmAction.GET;
   if (command.kind === "compaction") return true;
   if (command.kind !== "txn") return false;
   return listOps(command.request).some(
-    ({ requestPut: put, requestTxn }) =>
-      requestTxn !== undefined || (put !== undefined && (put.prevKv || put.lease !== 0n)),
+    (op) =>
+      op.case === "requestTxn" || (op.case === "requestPut" && (op.value.prevKv || op.value.lease !== 0n)),
   );
 }
 
@@ -122,7 +122,7 @@ function checkSimple(
       if (request.prevKv) auth.checkRead(caller, request.key, request.rangeEnd);
       return;
     case "leaseRevoke":
-      checkLeaseKeys(state, caller, request.id);
+      checkLeaseKeys(state, caller, request.ID);
       return;
     case "authUserGet":
       if (request.name !== caller.username) auth.checkAdmin(caller);
@@ -180,9 +180,9 @@ function checkAppliedTxn(state: Permissions, caller: AuthCaller, request: TxnReq
   const { auth } = state;
   if (!auth.isEnabled) return;
   checkCompares(auth, caller, request);
-  for (const { requestPut: put, requestDeleteRange: deletion } of listOps(request)) {
-    if (put !== undefined) auth.checkWrite(caller, put.key);
-    if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
+  for (const op of listOps(request)) {
+    if (op.case === "requestPut") auth.checkWrite(caller, op.value.key);
+    if (op.case === "requestDeleteRange") checkDeleteInTxn(state, caller, op.value);
   }
 }
 
@@ -197,13 +197,12 @@ export function checkWholeTxn(
   withRanges = true,
 ): void {
   checkCompares(state.auth, caller, request);
-  for (const { requestRange: range, requestPut: put, requestDeleteRange: deletion, requestTxn } of listOps(
-    request,
-  )) {
-    if (withRanges && range !== undefined) state.auth.checkRead(caller, range.key, range.rangeEnd);
-    if (put !== undefined) checkPut(state, caller, put);
-    if (deletion !== undefined) checkDeleteInTxn(state, caller, deletion);
-    if (requestTxn !== undefined) checkWholeTxn(state, caller, requestTxn);
+  for (const op of listOps(request)) {
+    if (withRanges && op.case === "requestRange")
+      state.auth.checkRead(caller, op.value.key, op.value.rangeEnd);
+    if (op.case === "requestPut") checkPut(state, caller, op.value);
+    if (op.case === "requestDeleteRange") checkDeleteInTxn(state, caller, op.value);
+    if (op.case === "requestTxn") checkWholeTxn(state, caller, op.value);
   }
 }
 
@@ -211,4 +210,5 @@ function checkCompares(auth: AuthStore, caller: AuthCaller, { compare }: TxnRequ
   for (const { key, rangeEnd } of compare) auth.checkRead(caller, key, rangeEnd);
 }
 
-const listOps = ({ success, failure }: TxnRequest): readonly RequestOp[] => [...success, ...failure];
+const listOps = ({ success, failure }: TxnRequest): readonly RequestOp["request"][] =>
+  [...success, ...failure].map(({ request }) => request);

@@ -6,27 +6,16 @@
  * Unlike in etcd, an active alarm does not disable the permission checks.
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
+import { create } from "@bufbuild/protobuf";
 import { unreachable } from "#lib/assert.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
-import {
-  AlarmAction,
-  type AlarmMember,
-  type AlarmRequest,
-  type AlarmResponse,
-  AlarmType,
-  decodeAlarmMember,
-  encodeAlarmMember,
-  type PutRequest,
-  RESPONSE_HEADER,
-  type RequestOp,
-  type ResponseHeader,
-  type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { catchRpcError, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { Backend } from "../storage/backend.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type AuthCaller, NOBODY } from "./auth/caller.ts";
@@ -101,6 +90,23 @@ const REJECTED_WHEN_CORRUPT: ReadonlySet<V3Kind> = new Set<V3Kind>([
   "leaseRevoke",
 ]);
 
+/** The responses that have only a header. */
+const HEADER_ONLY = {
+  leaseRevoke: rpc.LeaseRevokeResponseSchema,
+  leaseCheckpoint: rpc.LeaseCheckpointResponseSchema,
+  authEnable: rpc.AuthEnableResponseSchema,
+  authDisable: rpc.AuthDisableResponseSchema,
+  authUserAdd: rpc.AuthUserAddResponseSchema,
+  authUserDelete: rpc.AuthUserDeleteResponseSchema,
+  authUserChangePassword: rpc.AuthUserChangePasswordResponseSchema,
+  authUserGrantRole: rpc.AuthUserGrantRoleResponseSchema,
+  authUserRevokeRole: rpc.AuthUserRevokeRoleResponseSchema,
+  authRoleAdd: rpc.AuthRoleAddResponseSchema,
+  authRoleDelete: rpc.AuthRoleDeleteResponseSchema,
+  authRoleGrantPermission: rpc.AuthRoleGrantPermissionResponseSchema,
+  authRoleRevokePermission: rpc.AuthRoleRevokePermissionResponseSchema,
+};
+
 export class V3Machine {
   readonly backend: Backend;
   readonly kv: KeySpace;
@@ -138,7 +144,7 @@ export class V3Machine {
     if (isMembership(command)) return { type: "membership", command };
     if (!entry.isServing && READS.has(command.kind)) return SKIPPED;
     try {
-      return this.#applyCommand(command, request.header ?? NOBODY, entry);
+      return this.#applyCommand(command, getCaller(request), entry);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       return { type: "rejected", error };
@@ -167,8 +173,9 @@ export class V3Machine {
    * @throws RpcError corrupt, noSpace
    */
   #checkAlarms({ kind, request }: StoreCommand): void {
-    if (this.alarms.isActive(AlarmType.corrupt) && REJECTED_WHEN_CORRUPT.has(kind)) throw RPC_ERRORS.corrupt;
-    if (this.alarms.isActive(AlarmType.nospace) && estimateQuotaCost(kind, request) > 0)
+    if (this.alarms.isActive(rpc.AlarmType.CORRUPT) && REJECTED_WHEN_CORRUPT.has(kind))
+      throw RPC_ERRORS.corrupt;
+    if (this.alarms.isActive(rpc.AlarmType.NOSPACE) && estimateQuotaCost(kind, request) > 0)
       throw RPC_ERRORS.noSpace;
   }
 
@@ -177,7 +184,7 @@ export class V3Machine {
    * that fails also prevents the writes.
    * @throws RpcError
    */
-  #checkTxn(request: TxnRequest, caller: AuthCaller, withRanges: boolean): void {
+  #checkTxn(request: rpc.TxnRequest, caller: AuthCaller, withRanges: boolean): void {
     if (this.auth.isEnabled) checkWholeTxn(this, caller, request, withRanges);
     if (withRanges) this.kv.checkTxnNow(request);
   }
@@ -186,7 +193,7 @@ export class V3Machine {
    * Applies a transaction. Missing read permissions only affect the response, because the other members do not check
    * them.
    */
-  #applyTxn(request: TxnRequest, caller: AuthCaller, isServing: boolean): V3Outcome {
+  #applyTxn(request: rpc.TxnRequest, caller: AuthCaller, isServing: boolean): V3Outcome {
     const rejection = isServing ? catchRpcError(() => checkReads(this, caller, request)) : undefined;
     const done = this.kv.txn(request, isServing && rejection === undefined);
     if (rejection !== undefined) return { type: "rejected", error: rejection };
@@ -207,24 +214,29 @@ export class V3Machine {
       case "deleteRange":
         return kv.deleteRange(command.request, isServing);
       case "compaction":
-        return kv.compact(command.request.revision);
+        return kv.compact(toNumber(command.request.revision));
       case "leaseGrant": {
-        const { id, ttl } = command.request;
-        const granted = lessor.grant(id, ttl, now);
-        return { header: this.#buildHeader(), id, ttl: granted, error: "" };
+        const { ID, TTL } = command.request;
+        const granted = lessor.grant(ID, toNumber(TTL), now);
+        return create(rpc.LeaseGrantResponseSchema, {
+          header: this.#buildHeader(),
+          ID,
+          TTL: BigInt(granted),
+        });
       }
       case "leaseRevoke":
-        this.#revokeLease(command.request.id);
+        this.#revokeLease(command.request.ID);
         break;
       case "leaseCheckpoint":
-        for (const { id, remainingTtl } of command.request.checkpoints)
-          lessor.checkpoint(id, remainingTtl, now, isVersionAtLeast(clusterVersion, "3.6"));
+        for (const { ID, remainingTTL } of command.request.checkpoints)
+          lessor.checkpoint(ID, toNumber(remainingTTL), now, isVersionAtLeast(clusterVersion, "3.6"));
         break;
       case "alarm":
         return this.#changeAlarm(command.request);
       case "authenticate": {
         const { name, simpleToken } = command.request;
-        return { token: auth.authenticate(name, simpleToken, index, now), header: this.#buildHeader() };
+        const token = auth.authenticate(name, simpleToken, index, now);
+        return create(rpc.AuthenticateResponseSchema, { header: this.#buildHeader(), token });
       }
       case "authEnable":
         auth.enable();
@@ -233,7 +245,11 @@ export class V3Machine {
         auth.disable();
         break;
       case "authStatus":
-        return { header: this.#buildHeader(), enabled: auth.isEnabled, authRevision: auth.revision };
+        return create(rpc.AuthStatusResponseSchema, {
+          header: this.#buildHeader(),
+          enabled: auth.isEnabled,
+          authRevision: BigInt(auth.revision),
+        });
       case "authUserAdd":
         auth.addUser(command.request);
         break;
@@ -250,9 +266,15 @@ export class V3Machine {
         auth.revokeRole(command.request.name, command.request.role);
         break;
       case "authUserGet":
-        return { header: this.#buildHeader(), roles: auth.getUserRoles(command.request.name) };
+        return create(rpc.AuthUserGetResponseSchema, {
+          header: this.#buildHeader(),
+          roles: [...auth.getUserRoles(command.request.name)],
+        });
       case "authUserList":
-        return { header: this.#buildHeader(), users: auth.userNames };
+        return create(rpc.AuthUserListResponseSchema, {
+          header: this.#buildHeader(),
+          users: [...auth.userNames],
+        });
       case "authRoleAdd":
         auth.addRole(command.request.name);
         break;
@@ -260,7 +282,10 @@ export class V3Machine {
         auth.deleteRole(command.request.role);
         break;
       case "authRoleGet":
-        return { header: this.#buildHeader(), perm: auth.getRolePermissions(command.request.role) };
+        return create(rpc.AuthRoleGetResponseSchema, {
+          header: this.#buildHeader(),
+          perm: [...auth.getRolePermissions(command.request.role)],
+        });
       case "authRoleGrantPermission":
         auth.grantPermission(command.request);
         break;
@@ -268,11 +293,14 @@ export class V3Machine {
         auth.revokePermission(command.request);
         break;
       case "authRoleList":
-        return { header: this.#buildHeader(), roles: auth.roleNames };
+        return create(rpc.AuthRoleListResponseSchema, {
+          header: this.#buildHeader(),
+          roles: [...auth.roleNames],
+        });
       default:
         unreachable(command);
     }
-    return { header: this.#buildHeader() };
+    return create(HEADER_ONLY[command.kind], { header: this.#buildHeader() });
   }
 
   /** Deletes the lease's keys, if it has any, in one revision. @throws RpcError leaseNotFound */
@@ -287,20 +315,24 @@ export class V3Machine {
    * Lists, raises or clears alarms. An unknown action or type gets an empty response, whereas in etcd it crashes every
    * member.
    */
-  #changeAlarm({ action, memberId, alarm }: AlarmRequest): AlarmResponse {
+  #changeAlarm({ action, memberID, alarm }: rpc.AlarmRequest): rpc.AlarmResponse {
     const { alarms } = this;
     const header = this.#buildHeader();
-    if (action === AlarmAction.get) return { header, alarms: alarms.get(alarm) };
-    let changed: AlarmMember | undefined;
-    if (action === AlarmAction.activate) changed = alarms.activate(memberId, alarm);
-    else if (action === AlarmAction.deactivate) changed = alarms.deactivate(memberId, alarm);
-    return { header, alarms: changed === undefined ? [] : [changed] };
+    if (action === rpc.AlarmRequest_AlarmAction.GET)
+      return create(rpc.AlarmResponseSchema, { header, alarms: alarms.get(alarm) });
+    let changed: rpc.AlarmMember | undefined;
+    if (action === rpc.AlarmRequest_AlarmAction.ACTIVATE) changed = alarms.activate(memberID, alarm);
+    else if (action === rpc.AlarmRequest_AlarmAction.DEACTIVATE) changed = alarms.deactivate(memberID, alarm);
+    return create(rpc.AlarmResponseSchema, { header, alarms: changed === undefined ? [] : [changed] });
   }
 
-  #buildHeader(): ResponseHeader {
-    return { ...RESPONSE_HEADER, revision: this.kv.revision };
+  #buildHeader(): rpc.ResponseHeader {
+    return create(rpc.ResponseHeaderSchema, { revision: BigInt(this.kv.revision) });
   }
 }
+
+const getCaller = ({ header }: InternalRaftRequest): AuthCaller =>
+  header === undefined ? NOBODY : { username: header.username, authRevision: toNumber(header.authRevision) };
 
 const respondWith = (response: V3Response): V3Outcome => ({ type: "responded", response });
 
@@ -311,32 +343,33 @@ const respondWith = (response: V3Response): V3Outcome => ({ type: "responded", r
 export class Alarms {
   readonly #backend: Backend;
   /** Active alarms by their key in the bucket. */
-  readonly #active = new Map<string, AlarmMember>();
+  readonly #active = new Map<string, rpc.AlarmMember>();
 
   constructor(backend: Backend) {
     this.#backend = backend;
-    for (const [key] of backend.entries("alarm")) this.#active.set(key, decodeAlarmMember(encodeLatin1(key)));
+    for (const [key] of backend.entries("alarm"))
+      this.#active.set(key, decodeMessage(rpc.AlarmMemberSchema, encodeLatin1(key)));
   }
 
   /** Whether any member has this alarm. */
-  isActive(alarm: AlarmType): boolean {
+  isActive(alarm: rpc.AlarmType): boolean {
     for (const member of this.#active.values()) if (member.alarm === alarm) return true;
     return false;
   }
 
-  /** Lists alarms sorted by type, then by member. @param alarm `none` selects all types. */
-  get(alarm: AlarmType): readonly AlarmMember[] {
+  /** Lists alarms sorted by type, then by member. @param alarm `NONE` selects all types. */
+  get(alarm: rpc.AlarmType): rpc.AlarmMember[] {
     return [...this.#active.values()]
-      .filter((member) => alarm === AlarmType.none || member.alarm === alarm)
+      .filter((member) => alarm === rpc.AlarmType.NONE || member.alarm === alarm)
       .toSorted(compareAlarms);
   }
 
   /**
    * Raises an alarm, unless it is already active. Returns undefined for an unknown alarm type, which would crash etcd.
    */
-  activate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
-    if (alarm !== AlarmType.nospace && alarm !== AlarmType.corrupt) return undefined;
-    const member = { memberId, alarm };
+  activate(memberId: bigint, alarm: rpc.AlarmType): rpc.AlarmMember | undefined {
+    if (alarm !== rpc.AlarmType.NOSPACE && alarm !== rpc.AlarmType.CORRUPT) return undefined;
+    const member = create(rpc.AlarmMemberSchema, { memberID: memberId, alarm });
     const key = toAlarmKey(member);
     if (!this.#active.has(key)) {
       this.#active.set(key, member);
@@ -346,8 +379,8 @@ export class Alarms {
   }
 
   /** Clears an alarm. Returns undefined if the member did not have it. */
-  deactivate(memberId: bigint, alarm: AlarmType): AlarmMember | undefined {
-    const key = toAlarmKey({ memberId, alarm });
+  deactivate(memberId: bigint, alarm: rpc.AlarmType): rpc.AlarmMember | undefined {
+    const key = toAlarmKey(create(rpc.AlarmMemberSchema, { memberID: memberId, alarm }));
     const member = this.#active.get(key);
     if (member === undefined) return undefined;
     this.#active.delete(key);
@@ -356,11 +389,12 @@ export class Alarms {
   }
 }
 
-const toAlarmKey = (member: AlarmMember): string => decodeLatin1(encodeAlarmMember(member));
+const toAlarmKey = (member: rpc.AlarmMember): string =>
+  decodeLatin1(encodeMessage(rpc.AlarmMemberSchema, member));
 
-function compareAlarms(a: AlarmMember, b: AlarmMember): number {
+function compareAlarms(a: rpc.AlarmMember, b: rpc.AlarmMember): number {
   if (a.alarm !== b.alarm) return a.alarm - b.alarm;
-  return a.memberId < b.memberId ? -1 : 1;
+  return a.memberID < b.memberID ? -1 : 1;
 }
 
 /** The bytes charged in addition to key and value. */
@@ -376,9 +410,9 @@ export function estimateQuotaCost<K extends V3Kind>(kind: K, request: V3Requests
 export function estimateQuotaCost(kind: V3Kind, request: V3Requests[V3Kind]): number {
   switch (kind) {
     case "put":
-      return getPutCost(request as PutRequest);
+      return getPutCost(request as rpc.PutRequest);
     case "txn":
-      return getTxnCost(request as TxnRequest);
+      return getTxnCost(request as rpc.TxnRequest);
     case "leaseGrant":
       return LEASE_COST;
     default:
@@ -386,11 +420,11 @@ export function estimateQuotaCost(kind: V3Kind, request: V3Requests[V3Kind]): nu
   }
 }
 
-const getPutCost = ({ key, value }: PutRequest): number => PUT_OVERHEAD + key.length + value.length;
+const getPutCost = ({ key, value }: rpc.PutRequest): number => PUT_OVERHEAD + key.length + value.length;
 
 /** Nested transactions cost nothing, as in etcd, because all members must reject the same writes. */
-const getTxnCost = ({ success, failure }: TxnRequest): number =>
+const getTxnCost = ({ success, failure }: rpc.TxnRequest): number =>
   Math.max(getBranchCost(success), getBranchCost(failure));
 
-const getBranchCost = (ops: readonly RequestOp[]): number =>
-  ops.reduce((sum, { requestPut }) => sum + (requestPut === undefined ? 0 : getPutCost(requestPut)), 0);
+const getBranchCost = (ops: readonly rpc.RequestOp[]): number =>
+  ops.reduce((sum, { request: op }) => sum + (op.case === "requestPut" ? getPutCost(op.value) : 0), 0);

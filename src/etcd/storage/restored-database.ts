@@ -7,7 +7,8 @@
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "../bbolt/writer.ts";
 import { BUCKETS } from "./backend.ts";
@@ -80,7 +81,7 @@ function buildMetaItems(
 function extendLeases(from: BboltDatabase, ttl: number): BboltItem[] {
   return Array.from(from.items("lease"), ({ key, value }) => ({
     key,
-    value: encodeLease({ id: decodeLease(value).id, ttl, remainingTtl: 0 }),
+    value: encodeMessage(LeaseSchema, { ID: decodeMessage(LeaseSchema, value).ID, TTL: BigInt(ttl) }),
   }));
 }
 

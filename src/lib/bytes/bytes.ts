@@ -1,5 +1,7 @@
 /** Equivalents of `Buffer.compare` and `Buffer.concat`, for modules that compile without Node. Pure. */
 
+export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
 /** Returns a negative number if `a` sorts first. A prefix sorts before the longer array. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);

@@ -106,7 +106,7 @@ class AutoCompactor {
     this.#isBusy = true;
     this.#log.info({ revision, ...retention }, `starting auto ${mode.mode} compaction`);
     try {
-      await engine.propose("compaction", { revision, physical: false }).catch((error: unknown) => {
+      await engine.propose("compaction", { revision: BigInt(revision) }).catch((error: unknown) => {
         // A client has already compacted that far.
         if (error !== RPC_ERRORS.compacted) throw error;
       });

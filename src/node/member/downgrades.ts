@@ -8,7 +8,7 @@ import type { Logger } from "pino";
 import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd/cluster/version.ts";
 import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
+import { DowngradeRequest_DowngradeAction } from "#wire/proto/gen/rpc_pb.ts";
 import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradeOperations } from "../api/v3/v3-node.ts";
 import type { Engine } from "./engine.ts";
@@ -33,13 +33,13 @@ export class Downgrades implements DowngradeOperations {
     // Read this first, because the downgrade itself may change the version that this member presents.
     const isSince36 = isVersionAtLeast(this.#engine.serverVersion, "3.6");
     switch (action) {
-      case DowngradeAction.validate:
+      case DowngradeRequest_DowngradeAction.VALIDATE:
         await this.#validate(version);
         break;
-      case DowngradeAction.enable:
+      case DowngradeRequest_DowngradeAction.ENABLE:
         await this.#enable(version);
         break;
-      case DowngradeAction.cancel:
+      case DowngradeRequest_DowngradeAction.CANCEL:
         if (!(await this.#cancel()) && !isSince36) throw RPC_ERRORS.noInflightDowngrade;
         break;
       default:
@@ -101,7 +101,7 @@ export class Downgrades implements DowngradeOperations {
     await this.#engine.linearize();
     if (!this.#engine.replica.downgrade.isEnabled) return false;
     this.#checkNoOldMembers();
-    await this.#engine.propose("downgradeInfoSet", { enabled: false, ver: "" });
+    await this.#engine.propose("downgradeInfoSet", { enabled: false });
     return true;
   }
 

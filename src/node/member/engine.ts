@@ -27,11 +27,11 @@ import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
+import type { V3Kind, V3RequestInits, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { V3Node } from "../api/v3/v3-node.ts";
 import { withRpcErrors } from "../api/v3/with-rpc-errors.ts";
 import type { PeerStats } from "../peer/stats.ts";
-import { type PeerTransport } from "../peer/transport.ts";
+import type { PeerTransport } from "../peer/transport.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { DiskWrite, Effect } from "../replica/effects.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -169,7 +169,11 @@ export class Engine extends ReplicaView implements V3Node {
     return this.replica.requests.nextId();
   }
 
-  propose<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): Promise<V3Responses[K]> {
+  propose<K extends V3Kind>(
+    kind: K,
+    request: V3RequestInits[K],
+    caller?: AuthCaller,
+  ): Promise<V3Responses[K]> {
     if (kind !== "compaction") return this.#proposeNow(kind, request, caller);
     // Every member starts a thread to compute a compaction's hash. Wait while the previous one is still running, so
     // that a client cannot request compactions faster than they are hashed.
@@ -178,7 +182,7 @@ export class Engine extends ReplicaView implements V3Node {
 
   #proposeNow<K extends V3Kind>(
     kind: K,
-    request: V3Requests[K],
+    request: V3RequestInits[K],
     caller?: AuthCaller,
   ): Promise<V3Responses[K]> {
     if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);

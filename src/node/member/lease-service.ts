@@ -11,7 +11,7 @@ import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeaseOperations, LeaseTimes } from "../api/v3/v3-node.ts";
 import type { LeaseKeeper, LeaseRejection, LeaseRenewal, LeaseState } from "../peer/interfaces.ts";
-import { type ForwardingFailure } from "../peer/lease-http.ts";
+import type { ForwardingFailure } from "../peer/lease-http.ts";
 import type { Engine } from "./engine.ts";
 
 /** How long to wait for committed entries to be applied. */
@@ -191,7 +191,7 @@ export class LeaseService implements LeaseOperations, LeaseKeeper {
   /** Clears a lease's checkpoint. Otherwise a new leader would restore the remaining TTL from before the renewal. */
   async #clearCheckpoint(id: bigint): Promise<boolean> {
     try {
-      await this.#options.engine.propose("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] });
+      await this.#options.engine.propose("leaseCheckpoint", { checkpoints: [{ ID: id, remainingTTL: 0n }] });
       return true;
     } catch {
       return false;

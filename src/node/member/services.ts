@@ -6,7 +6,7 @@ import type { Member } from "#etcd/members/member.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";
-import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
+import { AlarmRequest_AlarmAction, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import type { V2Node } from "../api/v2/v2-node.ts";
 import type { V3Operations } from "../api/v3/v3-node.ts";
@@ -117,7 +117,7 @@ export class Services {
 
 /** Raises the CORRUPT alarm without naming a member, because a mismatch does not show which side is corrupt. */
 function raiseCorruptAlarm(engine: Engine, log: Logger): void {
-  const alarm = { action: AlarmAction.activate, memberId: 0n, alarm: AlarmType.corrupt };
+  const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, alarm: AlarmType.CORRUPT };
   engine.propose("alarm", alarm).catch((error: unknown) => {
     log.error({ error }, "failed to raise the CORRUPT alarm");
   });

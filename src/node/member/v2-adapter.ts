@@ -4,7 +4,7 @@ import type { Member } from "#etcd/members/member.ts";
 import type { Event } from "#etcd/state/v2store/event.ts";
 import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
 import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
-import { AlarmType } from "#wire/proto/gen/rpc.ts";
+import { AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { type RaftStatus, type V2Node } from "../api/v2/v2-node.ts";
 import { ApiError } from "../replica/api-error.ts";
@@ -38,7 +38,7 @@ export class V2Adapter extends ReplicaView implements V2Node {
   }
 
   get alarms(): readonly string[] {
-    const raised = this.replica.v3.alarms.get(AlarmType.none);
+    const raised = this.replica.v3.alarms.get(AlarmType.NONE);
     return raised.map(({ alarm }) => ALARM_NAMES[alarm] ?? String(alarm));
   }
 
@@ -88,6 +88,6 @@ export class V2Adapter extends ReplicaView implements V2Node {
 }
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
-  [AlarmType.nospace]: "NOSPACE",
-  [AlarmType.corrupt]: "CORRUPT",
+  [AlarmType.NOSPACE]: "NOSPACE",
+  [AlarmType.CORRUPT]: "CORRUPT",
 };

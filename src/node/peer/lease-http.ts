@@ -2,9 +2,11 @@
  * Forwards lease requests to the leader, which alone tracks expiry times. Source: etcd `server/lease/leasehttp/http.go`
  * (RenewHTTP, TimeToLiveHTTP).
  */
+
 import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { decodeLeaseInternalResponse, encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
-import { decodeLeaseKeepAliveResponse, encodeLeaseKeepAliveRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "#wire/proto/gen/lease_pb.ts";
+import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import type { LeaseRejection, LeaseRenewal, LeaseState } from "./interfaces.ts";
 
 export const LEASES_PATH = "/leases";
@@ -33,11 +35,11 @@ export function renewLease(
   return postToLeader<LeaseRenewal>(
     peerUrl,
     LEASES_PATH,
-    encodeLeaseKeepAliveRequest({ id }),
+    encodeMessage(LeaseKeepAliveRequestSchema, { ID: id }),
     options,
     (response) => {
-      const { id: renewedId, ttl } = decodeLeaseKeepAliveResponse(response);
-      return renewedId === id ? { type: "renewed", ttl } : { type: "failed" };
+      const { ID, TTL } = decodeMessage(LeaseKeepAliveResponseSchema, response);
+      return ID === id ? { type: "renewed", ttl: toNumber(TTL) } : { type: "failed" };
     },
   );
 }
@@ -49,11 +51,18 @@ export function fetchLeaseState(
   withKeys: boolean,
   options: MemberRequestOptions,
 ): Promise<LeaseState | ForwardingFailure> {
-  const request = encodeLeaseInternalRequest({ leaseTimeToLiveRequest: { id, keys: withKeys } });
+  const request = encodeMessage(LeaseInternalRequestSchema, {
+    LeaseTimeToLiveRequest: { ID: id, keys: withKeys },
+  });
   return postToLeader<LeaseState>(peerUrl, LEASES_INTERNAL_PATH, request, options, (response) => {
-    const { leaseTimeToLiveResponse: times } = decodeLeaseInternalResponse(response);
-    if (times?.id !== id) return { type: "failed" };
-    return { type: "found", ttl: times.ttl, grantedTtl: times.grantedTtl, keys: times.keys };
+    const { LeaseTimeToLiveResponse: times } = decodeMessage(LeaseInternalResponseSchema, response);
+    if (times?.ID !== id) return { type: "failed" };
+    return {
+      type: "found",
+      ttl: toNumber(times.TTL),
+      grantedTtl: toNumber(times.grantedTTL),
+      keys: times.keys,
+    };
   });
 }
 

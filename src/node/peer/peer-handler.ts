@@ -1,17 +1,13 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
+
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { renderMembers } from "#etcd/members/member-json.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { ETCD_VERSION, isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { decodeLeaseInternalRequest, encodeLeaseInternalResponse } from "#wire/proto/gen/lease.ts";
-import {
-  decodeLeaseKeepAliveRequest,
-  encodeLeaseKeepAliveResponse,
-  newLeaseKeepAliveResponse,
-  newLeaseTimeToLiveResponse,
-  RESPONSE_HEADER,
-} from "#wire/proto/gen/rpc.ts";
+import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "#wire/proto/gen/lease_pb.ts";
+import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { failRequest } from "#wire/server/fail-request.ts";
 import { NODE_HEADER, PROMOTE_REJECTIONS } from "./cluster-http.ts";
@@ -155,17 +151,18 @@ async function handleLeaseRequest(
 }
 
 async function renew(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
-  const { id } = decodeLeaseKeepAliveRequest(body);
-  const renewal = await leases.renew(id);
+  const { ID } = decodeMessage(LeaseKeepAliveRequestSchema, body);
+  const renewal = await leases.renew(ID);
   if (renewal.type !== "renewed") return renewal.type;
-  return encodeLeaseKeepAliveResponse(newLeaseKeepAliveResponse({ id, ttl: renewal.ttl }));
+  return encodeMessage(LeaseKeepAliveResponseSchema, { ID, TTL: BigInt(renewal.ttl) });
 }
 
 async function getTimeToLive(leases: LeaseKeeper, body: Uint8Array): Promise<Uint8Array | LeaseRejection> {
-  const { leaseTimeToLiveRequest: { id, keys } = { id: 0n, keys: false } } = decodeLeaseInternalRequest(body);
-  const state = await leases.timeToLive(id, keys);
+  const { ID = 0n, keys = false } =
+    decodeMessage(LeaseInternalRequestSchema, body).LeaseTimeToLiveRequest ?? {};
+  const state = await leases.timeToLive(ID, keys);
   if (state.type !== "found") return state.type;
   const { ttl, grantedTtl } = state;
-  const times = { header: RESPONSE_HEADER, id, ttl, grantedTtl, keys: state.keys };
-  return encodeLeaseInternalResponse({ leaseTimeToLiveResponse: newLeaseTimeToLiveResponse(times) });
+  const times = { header: {}, ID, TTL: BigInt(ttl), grantedTTL: BigInt(grantedTtl), keys: [...state.keys] };
+  return encodeMessage(LeaseInternalResponseSchema, { LeaseTimeToLiveResponse: times });
 }

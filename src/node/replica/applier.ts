@@ -112,12 +112,10 @@ export class Applier {
   #decodeAndApply(entry: Entry, now: Now): void {
     const payload = this.#read(entry);
     if (payload.type === "empty") return;
-    const { request } = payload;
     if (payload.type === "v2") {
-      this.#applyV2(payload.request, this.#takeTicket(request.id, entry), now.wall);
+      this.#applyV2(payload.request, this.#takeTicket(payload.request.id, entry), now.wall);
     } else {
-      const id = payload.request.header?.id ?? payload.request.id;
-      this.#v3.apply(payload.request, entry.index, this.#takeTicket(id, entry), now.monotonicMs);
+      this.#v3.apply(payload.request, entry.index, this.#takeTicket(payload.id, entry), now.monotonicMs);
     }
   }
 
@@ -148,9 +146,9 @@ export class Applier {
         this.#applyRequest({ ...EMPTY_PUT, path: VERSION_KEY, val: command.request.ver }, 0n);
         break;
       case "clusterMemberAttrSet": {
-        const { memberId, memberAttributes } = command.request;
+        const { memberID, memberAttributes } = command.request;
         const val = renderAttributes(memberAttributes ?? { name: "", clientUrls: [] });
-        this.#applyRequest({ ...EMPTY_PUT, path: attributesKey(memberId), val }, 0n);
+        this.#applyRequest({ ...EMPTY_PUT, path: attributesKey(memberID), val }, 0n);
         break;
       }
       case "downgradeInfoSet": {

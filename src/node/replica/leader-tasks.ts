@@ -91,7 +91,7 @@ export class LeaderTasks {
     this.#leasesExpiredAt = now;
     const root = auth.isEnabled ? { username: ROOT_NAME, authRevision: auth.revision } : undefined;
     for (const id of lessor.takeExpired(now))
-      core.propose([requests.encodeUntrackedV3("leaseRevoke", { id }, root)]);
+      core.propose([requests.encodeUntrackedV3("leaseRevoke", { ID: id }, root)]);
     const checkpoints = lessor.takeCheckpoints(now);
     if (checkpoints.length === 0) return;
     core.propose([requests.encodeUntrackedV3("leaseCheckpoint", { checkpoints }, undefined)]);

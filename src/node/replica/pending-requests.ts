@@ -4,7 +4,7 @@
  * On the leader, a committed entry holds the same array that was proposed, so it needs no decoding. A follower gets a
  * copy back from the leader and finds the request by its id.
  */
-import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
 import type { Request } from "#wire/proto/request.ts";
 
 /** Requests beyond this number fail with tooManyRequests. */

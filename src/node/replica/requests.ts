@@ -1,17 +1,15 @@
 /** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
+import { create } from "@bufbuild/protobuf";
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
-import {
-  encodeInternalRaftRequest,
-  type InternalRaftRequest,
-  newInternalRaftRequest,
-} from "#wire/proto/gen/raft-internal.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { type InternalRaftRequest, InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
+import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 import type { EffectQueue } from "./effect-queue.ts";
 import type { RequestOutcome } from "./effects.ts";
@@ -69,11 +67,11 @@ export class Requests {
     return ticket;
   }
 
-  proposeV3<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): number {
+  proposeV3<K extends V3Kind>(kind: K, request: V3RequestInits[K], caller?: AuthCaller): number {
     const { ids, proposals, effects, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
     const full = this.#buildV3Request(ticket, kind, request, caller);
-    const data = encodeInternalRaftRequest(full);
+    const data = encodeMessage(InternalRaftRequestSchema, full);
     // The size limit is meant for clients, and must not keep a member from publishing its attributes.
     const isLimited = kind !== "clusterMemberAttrSet";
     if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {
@@ -111,21 +109,24 @@ export class Requests {
 
   encodeUntrackedV3<K extends V3Kind>(
     kind: K,
-    request: V3Requests[K],
+    request: V3RequestInits[K],
     caller: AuthCaller | undefined,
   ): Uint8Array {
-    return encodeInternalRaftRequest(this.#buildV3Request(this.#options.ids.next(), kind, request, caller));
+    return encodeMessage(
+      InternalRaftRequestSchema,
+      this.#buildV3Request(this.#options.ids.next(), kind, request, caller),
+    );
   }
 
   #buildV3Request<K extends V3Kind>(
     ticket: number,
     kind: K,
-    request: V3Requests[K],
+    request: V3RequestInits[K],
     caller: AuthCaller | undefined,
   ): InternalRaftRequest {
     const { username = "", authRevision = 0 } = caller ?? {};
-    const header = { id: this.#options.ids.toFullId(ticket), username, authRevision };
-    return newInternalRaftRequest({ header, [kind]: request });
+    const header = { ID: this.#options.ids.toFullId(ticket), username, authRevision: BigInt(authRevision) };
+    return create(InternalRaftRequestSchema, { header, [kind]: request });
   }
 
   /** Registers a request as pending. Returns false if it was rejected, in which case the failure is already queued. */

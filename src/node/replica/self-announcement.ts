@@ -35,7 +35,8 @@ export class SelfAnnouncement {
     const { memberId, attributes } = settings;
     this.#form = this.#chooseForm();
     if (this.#form === "v3") {
-      this.#status = requests.proposeV3("clusterMemberAttrSet", { memberId, memberAttributes: attributes });
+      const memberAttributes = { name: attributes.name, clientUrls: [...attributes.clientUrls] };
+      this.#status = requests.proposeV3("clusterMemberAttrSet", { memberID: memberId, memberAttributes });
     } else if (this.#form === "v2") {
       const val = renderAttributes(attributes);
       this.#status = requests.proposeV2({

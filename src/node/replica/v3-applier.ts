@@ -4,6 +4,7 @@
  * `server/etcdserver/server.go` (applyEntryNormal), `apply.go`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { repairMembers, storeConfState, wasEverMember } from "#etcd/cluster/member-buckets.ts";
 import { getOperationName, isMembership, type MembershipCommand, toV3Command } from "#etcd/state/command.ts";
 import type { Milliseconds } from "#etcd/state/lease/lease.ts";
@@ -11,10 +12,9 @@ import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
 import type { Backend } from "#etcd/storage/backend.ts";
 import type { Entry } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
-import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
+import { EmptyResponseSchema, type InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
+import { AlarmRequest_AlarmAction, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Responses } from "#wire/proto/v3-requests.ts";
 import type { RequestOutcome } from "./effects.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
@@ -136,14 +136,14 @@ export class V3Applier {
   /** Raises the NOSPACE alarm before the client gets its response, so that every member rejects the next write. */
   #raiseNoSpaceAlarm(ticket: number | undefined, outcome: RequestOutcome): void {
     if (ticket === undefined) return;
-    if (this.#context.state.v3.alarms.isActive(AlarmType.nospace)) {
+    if (this.#context.state.v3.alarms.isActive(AlarmType.NOSPACE)) {
       this.#context.effects.respond(ticket, outcome);
       return;
     }
     const { memberId } = this.#context.settings;
-    const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.nospace };
+    const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: memberId, alarm: AlarmType.NOSPACE };
     this.#heldBack.set(this.#context.requests.proposeV3("alarm", alarm), { ticket, outcome });
   }
 }
 
-const DONE: V3Responses["clusterVersionSet"] = {};
+const DONE = create(EmptyResponseSchema);

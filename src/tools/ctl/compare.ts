@@ -1,32 +1,47 @@
 /** Parses a comparison such as `value("key") = "text"`. Pure. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote, goUnquote } from "#lib/go/quote.ts";
-import { type Compare, CompareResult, CompareTarget, newCompare } from "#wire/proto/gen/rpc.ts";
+import {
+  type Compare,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type CompareSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { CtlError, ExitCode } from "./exit.ts";
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|\`[^\`]*\``;
 const COMPARISON = new RegExp(String.raw`^([^(]*)\(\s*(${QUOTED})\)\s*(\S+)\s+(${QUOTED})`);
 
-const RESULTS: Readonly<Record<string, CompareResult>> = {
-  "=": CompareResult.equal,
-  "!=": CompareResult.notEqual,
-  ">": CompareResult.greater,
-  "<": CompareResult.less,
+const RESULTS: Readonly<Record<string, Compare_CompareResult>> = {
+  "=": Compare_CompareResult.EQUAL,
+  "!=": Compare_CompareResult.NOT_EQUAL,
+  ">": Compare_CompareResult.GREATER,
+  "<": Compare_CompareResult.LESS,
 };
 
-type Target = (value: string) => Partial<Compare> | undefined;
+const LEASE_ID_MAX = 2n ** 63n - 1n;
+
+type Target = (value: string) => Pick<Compare, "target" | "targetUnion"> | undefined;
 
 const numericTarget =
-  (target: CompareTarget, field: "version" | "createRevision" | "modRevision"): Target =>
+  (target: Compare_CompareTarget, field: "version" | "createRevision" | "modRevision"): Target =>
   (value) =>
-    /^[+-]?\d{1,15}$/.test(value) ? { target, [field]: Number(value) } : undefined;
-const version = numericTarget(CompareTarget.version, "version");
-const create = numericTarget(CompareTarget.create, "createRevision");
-const mod = numericTarget(CompareTarget.mod, "modRevision");
-const value: Target = (text) => ({ target: CompareTarget.value, value: encodeRawText(text) });
+    /^[+-]?\d{1,15}$/.test(value)
+      ? { target, targetUnion: { case: field, value: BigInt(value) } }
+      : undefined;
+const version = numericTarget(Compare_CompareTarget.VERSION, "version");
+const create = numericTarget(Compare_CompareTarget.CREATE, "createRevision");
+const mod = numericTarget(Compare_CompareTarget.MOD, "modRevision");
+const value: Target = (text) => ({
+  target: Compare_CompareTarget.VALUE,
+  targetUnion: { case: "value", value: encodeRawText(text) },
+});
 const lease: Target = (text) =>
-  /^[0-9a-f]{1,16}$/i.test(text) ? { target: CompareTarget.lease, lease: BigInt(`0x${text}`) } : undefined;
+  /^[0-9a-f]{1,16}$/i.test(text) && BigInt(`0x${text}`) <= LEASE_ID_MAX
+    ? { target: Compare_CompareTarget.LEASE, targetUnion: { case: "lease", value: BigInt(`0x${text}`) } }
+    : undefined;
 
 const TARGETS: Readonly<Record<string, Target>> = {
   ver: version,
@@ -41,7 +56,7 @@ const TARGETS: Readonly<Record<string, Target>> = {
 };
 
 /** Parses one line of comparison. @throws CtlError */
-export function readCompare(line: string): Compare {
+export function readCompare(line: string): MessageInitShape<typeof CompareSchema> {
   const [whole, name = "", key = "", operator = "", text = ""] = COMPARISON.exec(line) ?? [];
   const keyText = goUnquote(key);
   const valueText = goUnquote(text);
@@ -53,11 +68,11 @@ export function readCompare(line: string): Compare {
   const result = Object.hasOwn(RESULTS, operator) ? RESULTS[operator] : undefined;
   if (result === undefined) throw malformedError(line, `${goQuote(operator)} is not one of =, !=, <, >`);
   const compared = target(valueText);
-  if (compared !== undefined) return newCompare({ ...compared, result, key: encodeRawText(keyText) });
+  if (compared !== undefined) return { ...compared, result, key: encodeRawText(keyText) };
   throw new CtlError(
     ExitCode.invalidInput,
     `invalid txn compare request: ${line}`,
-    `${text} is not a number`,
+    `${text} is not a number, or is out of range`,
   );
 }
 

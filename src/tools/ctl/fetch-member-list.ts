@@ -1,6 +1,6 @@
 /** Fetches the member list, even from a cluster that has lost its quorum. */
 
-import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc.ts";
+import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { CtlSession } from "./session.ts";
 
@@ -10,9 +10,9 @@ import type { CtlSession } from "./session.ts";
  */
 export async function fetchMemberList(session: CtlSession): Promise<MemberListResponse> {
   // Fetch the local list first, so that an unreachable member costs one timeout instead of two.
-  const local = await session.call(Cluster.MemberList, { linearizable: false });
+  const local = await session.call(Cluster.method.memberList, { linearizable: false });
   try {
-    return await session.call(Cluster.MemberList, { linearizable: true });
+    return await session.call(Cluster.method.memberList, { linearizable: true });
   } catch (error) {
     if (!isUnconfirmed(error)) throw error;
     process.stderr.write("warning: no quorum confirmed the member list, so it may be out of date\n");

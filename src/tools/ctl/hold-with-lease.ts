@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { holdLease } from "#wire/etcd/hold-lease.ts";
-import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { CtlError, ExitCode } from "./exit.ts";
 import { GET } from "./printers/keys.ts";
 import { type CtlSession, NO_TIMEOUT } from "./session.ts";
@@ -31,7 +31,7 @@ export async function holdWithLease(
   const signal = session.trapInterrupts();
   const { id, lost, release } = await holdLease(client, ttl, Number.POSITIVE_INFINITY);
   const keep: LeaseHold["keep"] = async (key, expired) => {
-    await session.callAndPrint(KV.Range, newRangeRequest({ key }), GET, NO_TIMEOUT);
+    await session.callAndPrint(KV.method.range, { key }, GET, NO_TIMEOUT);
     if (!lost.aborted && !signal.aborted) await Promise.race([once(lost, "abort"), once(signal, "abort")]);
     if (lost.aborted) throw new CtlError(ExitCode.error, expired);
   };

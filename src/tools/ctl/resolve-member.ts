@@ -1,6 +1,6 @@
 /** Finds the member that an argument names, by its ID as in etcdctl, or by its name. */
 import { goQuote } from "#lib/go/quote.ts";
-import type { Member } from "#wire/proto/gen/rpc.ts";
+import type { Member } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { rejectArguments } from "./exit.ts";
 import { fetchMemberList } from "./fetch-member-list.ts";
@@ -22,7 +22,7 @@ export async function resolveMemberId(
 ): Promise<bigint> {
   if (LONG_ID.test(text)) return BigInt(`0x${text}`);
   const { members } = await fetchMemberList(session);
-  const isListedId = members.some(({ id }) => formatId(id) === text.toLowerCase());
+  const isListedId = members.some(({ ID }) => formatId(ID) === text.toLowerCase());
   // A member that has not started has an empty name, which an unset shell variable must not select.
   const named = isListedId || text === "" ? [] : members.filter(({ name }) => name === text);
   if (named.length > 1)
@@ -30,11 +30,11 @@ export async function resolveMemberId(
       `${named.length} members are named ${goQuote(text)}`,
       `use one of their IDs: ${named.map(describeMember).join(", ")}`,
     );
-  if (named[0] !== undefined) return named[0].id;
+  if (named[0] !== undefined) return named[0].ID;
   const hint = `no member is named ${goQuote(text)}; use a name or an ID of these: ${members.map(describeMember).join(", ")}`;
   return parseMemberId(text, (why) => rejectArguments(formatMessage(why), hint));
 }
 
-function describeMember({ id, name, peerUrls }: Member): string {
-  return `${formatId(id)} (${name || "not started"}, ${peerUrls.join(" ")})`;
+function describeMember({ ID, name, peerURLs }: Member): string {
+  return `${formatId(ID)} (${name || "not started"}, ${peerURLs.join(" ")})`;
 }

@@ -1,5 +1,6 @@
 /** The context of a command: global flags, output, and clients that connect on demand. */
 
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Environment } from "#lib/flags/parse.ts";
 import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
@@ -61,7 +62,11 @@ export class CtlSession implements CtlInvocation {
   }
 
   /** Makes a unary call. @throws RpcError; CtlError if the client cannot be opened. */
-  async call<Q, R>(method: RpcMethod<Q, R>, request: Q, options: GrpcCallOptions = this): Promise<R> {
+  async call<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    options: GrpcCallOptions = this,
+  ): Promise<MessageShape<O>> {
     return (await this.client()).call(method, request, options);
   }
 
@@ -69,12 +74,12 @@ export class CtlSession implements CtlInvocation {
    * Makes a call and prints its response. The JSON and protobuf formats are derived from the method, unless `formats`
    * overrides them.
    */
-  async callAndPrint<Q, R>(
-    method: RpcMethod<Q, R>,
-    request: Q,
-    formats: Formats<NoInfer<R>>,
+  async callAndPrint<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    formats: Formats<MessageShape<NoInfer<O>>>,
     options: GrpcCallOptions = this,
-  ): Promise<R> {
+  ): Promise<MessageShape<O>> {
     const response = await this.call(method, request, options);
     this.print(responseFormats(method, formats), response);
     return response;

@@ -206,14 +206,14 @@ export async function diagnosePeers(
   });
   const responding = clients.endpoints.filter((endpoint) => !isMute(endpoint)).map(({ url }) => url);
   const sick = clients.members.filter(
-    ({ clientUrls }) => !clientUrls.some((url) => responding.includes(url)),
+    ({ clientURLs }) => !clientURLs.some((url) => responding.includes(url)),
   );
   const assessed = assessPeers({
     // The agents' verdict covers every member, unless a member's own client URL shows that only its peer URL is at fault.
     sick:
       isJudged && clients.members.length === 0
         ? peers.map(({ url }) => url)
-        : sick.flatMap(({ peerUrls }) => peerUrls),
+        : sick.flatMap(({ peerURLs }) => peerURLs),
     peers,
     identity: disk?.identity,
     isIncomplete,

@@ -1,15 +1,18 @@
 /** The client certificate of a local cluster with mutual TLS, and the probes that use it. */
+
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { ClientTls } from "#wire/pki/tls.ts";
-import { Cluster, KV, Maintenance, newMemberListRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Cluster, KV, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { HIDDEN_VARIABLES } from "./inherited-variables.ts";
 import { formatClientUrl, type Plan } from "./plan.ts";
@@ -68,27 +71,27 @@ export class CertificateAccess {
   }
 
   readonly probeMember = async (url: string, observe?: Observe): Promise<ProcessState | undefined> => {
-    const status = await this.#call(url, Maintenance.Status, {}, observe);
+    const status = await this.#call(url, Maintenance.method.status, {}, observe);
     if (status === undefined) return undefined;
     if (status.isLearner) return { type: "learner" };
     return {
       type: "member",
       id: String(status.header?.memberId),
       leader: String(status.leader),
-      term: status.raftTerm,
-      committed: status.raftIndex,
-      applied: status.raftAppliedIndex,
+      term: toNumber(status.raftTerm),
+      committed: toNumber(status.raftIndex),
+      applied: toNumber(status.raftAppliedIndex),
     };
   };
 
   /** Succeeds only on a voter that has a quorum, because a learner rejects this read. */
   readonly probeRead = async (url: string, observe?: Observe): Promise<true | undefined> =>
-    (await this.#call(url, KV.Range, newRangeRequest({ key: Uint8Array.of(0) }), observe)) && true;
+    (await this.#call(url, KV.method.range, { key: Uint8Array.of(0) }, observe)) && true;
 
   /** Returns the number of voters that a member lists, or undefined unless it is itself a voter with a quorum. */
   async countVoters(url: string): Promise<number | undefined> {
     if (!(await this.probeRead(url))) return undefined;
-    const list = await this.#call(url, Cluster.MemberList, newMemberListRequest({}));
+    const list = await this.#call(url, Cluster.method.memberList, {});
     return list?.members.filter(({ isLearner }) => !isLearner).length;
   }
 
@@ -96,12 +99,12 @@ export class CertificateAccess {
    * Makes a call, and returns undefined if it fails. It uses gRPC, because etcd's JSON gateway does not take the user
    * from a certificate.
    */
-  async #call<Q, R>(
+  async #call<I extends DescMessage, O extends DescMessage>(
     url: string,
-    method: ClientMethod<Q, R>,
-    request: Q,
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
     observe?: Observe,
-  ): Promise<R | undefined> {
+  ): Promise<MessageShape<O> | undefined> {
     const client = new GrpcClient({ endpoints: [url], isSecure: true, tls: this.#tls, attemptsMax: 1 });
     try {
       return await client.call(method, request, { timeoutMs: TIMEOUT_MS });

@@ -1,17 +1,17 @@
 /** Checks which cluster a new connection leads to, before it carries a password or a write. */
-import {
-  Maintenance,
-  newWatchCreateRequest,
-  newWatchRequest,
-  type ResponseHeader,
-  Watch,
-} from "../proto/gen/rpc.ts";
+
+import type { DescMessage } from "@bufbuild/protobuf";
+import { encodeMessage } from "../proto/codec.ts";
+import { Maintenance, type ResponseHeader, Watch } from "../proto/gen/rpc_pb.ts";
 import { formatId } from "../proto/member-id.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
-import type { ClientMethod, GrpcClientStream } from "./grpc-client-stream.ts";
+import type { RpcMethod } from "../proto/rpc-method.ts";
+import type { GrpcClientStream } from "./grpc-client-stream.ts";
 
 /** Opens a call on one connection, without an authentication token. */
-export type OpenCall = <Q, R>(method: ClientMethod<Q, R>) => GrpcClientStream<Q, R>;
+export type OpenCall = <I extends DescMessage, O extends DescMessage>(
+  method: RpcMethod<I, O>,
+) => GrpcClientStream<I, O>;
 
 export class WrongClusterError extends RpcError {
   constructor(seen: bigint, expected: bigint) {
@@ -35,12 +35,13 @@ export async function checkClusterId(open: OpenCall, clusterId: bigint): Promise
  */
 async function readHeader(open: OpenCall): Promise<ResponseHeader | undefined> {
   try {
-    const watch = open(Watch.Watch);
-    watch.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
+    const watch = open(Watch.method.watch);
+    watch.write({ requestUnion: { case: "createRequest", value: { key: Uint8Array.of(0) } } });
     for await (const { header } of watch) return header;
     return undefined;
   } catch (error) {
     if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.learnerUnsupported.message) throw error;
-    return (await open(Maintenance.Status).exchange(Maintenance.Status.encodeRequest({}))).header;
+    const { status } = Maintenance.method;
+    return (await open(status).exchange(encodeMessage(status.input, {}))).header;
   }
 }

@@ -11,6 +11,7 @@ import { must } from "#lib/assert.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
+import { getMethodPath } from "../proto/rpc-method.ts";
 import type { OpenCall } from "./check-cluster-id.ts";
 import { chooseProxyLikeGo } from "./choose-proxy.ts";
 import { describeNetworkFailure } from "./describe-network-failure.ts";
@@ -213,7 +214,9 @@ export class GrpcChannel {
           signal,
           closed: this.#closed,
         };
-        await verify((method) => new GrpcClientStream(method, this.#requestOn(session, method.path), limits));
+        await verify(
+          (method) => new GrpcClientStream(method, this.#requestOn(session, getMethodPath(method)), limits),
+        );
         signal.throwIfAborted();
         if (session.destroyed) throw new Error("error reading from server: EOF");
       }

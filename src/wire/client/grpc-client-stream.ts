@@ -1,17 +1,14 @@
 /** The client's end of one gRPC call. Source: gRPC `doc/PROTOCOL-HTTP2.md`, `doc/http-grpc-status-mapping.md`. */
+
 import { type ClientHttp2Stream, constants, type Http2Session, type IncomingHttpHeaders } from "node:http2";
 import { unescape as percentDecode } from "node:querystring";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { RefusedError } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { MessageReader, PREFIX_BYTES } from "../grpc/message-reader.ts";
+import { decodeMessage, encodeMessage } from "../proto/codec.ts";
 import { Code, messageTooLarge, RpcError } from "../proto/rpc-error.ts";
 import type { RpcMethod } from "../proto/rpc-method.ts";
-
-/** The part of a method table entry that a client needs. */
-export type ClientMethod<Q, R> = Pick<
-  RpcMethod<Q, R>,
-  "path" | "type" | "isRepeatable" | "encodeRequest" | "decodeResponse"
->;
 
 interface StreamLimits {
   /** Infinity means no deadline. */
@@ -50,8 +47,10 @@ const RESET_CODES: Readonly<Record<number, Code>> = {
   [constants.NGHTTP2_INADEQUATE_SECURITY]: Code.permissionDenied,
 };
 
-export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
-  readonly #method: ClientMethod<Q, R>;
+export class GrpcClientStream<I extends DescMessage, O extends DescMessage>
+  implements AsyncIterable<MessageShape<O>, void, void>
+{
+  readonly #method: RpcMethod<I, O>;
   readonly #stream: ClientHttp2Stream;
   /** Kept because a destroyed stream forgets its session. */
   readonly #session: Http2Session | undefined;
@@ -68,7 +67,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   #outcome: RpcError | "ok" | undefined;
   #wakeReader: (() => void) | undefined;
 
-  constructor(method: ClientMethod<Q, R>, stream: ClientHttp2Stream, limits: StreamLimits) {
+  constructor(method: RpcMethod<I, O>, stream: ClientHttp2Stream, limits: StreamLimits) {
     this.#method = method;
     this.#stream = stream;
     this.#session = stream.session;
@@ -84,8 +83,8 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   }
 
   /** Sends a request. Has no effect after the call has ended. */
-  write(request: Q): void {
-    if (this.#stream.writable) this.#stream.write(frameMessage(this.#method.encodeRequest(request)));
+  write(request: MessageInitShape<I>): void {
+    if (this.#stream.writable) this.#stream.write(frameMessage(encodeMessage(this.#method.input, request)));
   }
 
   /** Tells the server that no more requests follow. Responses can still arrive. */
@@ -96,7 +95,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   readonly cancel = (): void => this.#finish(CANCELED);
 
   /** Sends the encoded request of a unary call and returns the response. @throws RpcError */
-  async exchange(request: Uint8Array): Promise<R> {
+  async exchange(request: Uint8Array): Promise<MessageShape<O>> {
     this.#stream.end(frameMessage(request));
     while (this.#outcome === undefined) await this.#waitForChange();
     if (this.#outcome !== "ok") throw this.#outcome;
@@ -106,11 +105,20 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   }
 
   /** Yields the responses with backpressure. Leaving the loop cancels the call. @throws RpcError */
-  async *[Symbol.asyncIterator](): AsyncGenerator<R, void, void> {
+  [Symbol.asyncIterator](): AsyncGenerator<MessageShape<O>, void, void> {
+    return this.#read((message) => this.#decode(message));
+  }
+
+  /** Like iterating over the stream, but yields the responses exactly as the server has sent them. */
+  readEncoded(): AsyncGenerator<Uint8Array, void, void> {
+    return this.#read((message) => message);
+  }
+
+  async *#read<T>(convert: (message: Uint8Array) => T): AsyncGenerator<T, void, void> {
     try {
       while (this.#messages.length > 0 || this.#outcome === undefined) {
         if (this.#messages.length === 0) await this.#waitForChange();
-        for (const message of this.#messages.splice(0)) yield this.#decode(message);
+        for (const message of this.#messages.splice(0)) yield convert(message);
       }
       if (this.#outcome !== "ok") throw this.#outcome;
     } finally {
@@ -125,9 +133,9 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
     });
   }
 
-  #decode(message: Uint8Array): R {
+  #decode(message: Uint8Array): MessageShape<O> {
     try {
-      return this.#method.decodeResponse(message);
+      return decodeMessage(this.#method.output, message);
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
       throw new RpcError(Code.internal, `grpc: failed to unmarshal the received message: ${error.message}`);
@@ -141,7 +149,7 @@ export class GrpcClientStream<Q, R> implements AsyncIterable<R, void, void> {
   }
 
   #onMessage(flag: number, bytes: Uint8Array): boolean {
-    const isUnary = this.#method.type === "unary";
+    const isUnary = this.#method.methodKind === "unary";
     if (flag !== 0 || (isUnary && this.#messages.length > 0)) {
       const kind = flag === 0 ? "second" : "compressed";
       this.#finish(new RpcError(Code.internal, `the server sent an unexpected ${kind} response`));

@@ -2,19 +2,17 @@
  * The program's client for etcd's v3 API: endpoint selection, retries and authentication. docs/internals/libraries.md explains
  * why it does not use grpc-js. Source: etcd `client/v3/client.go`, `client/v3/retry_interceptor.go`.
  */
+
 import { setMaxListeners } from "node:events";
+import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { getErrorMessage } from "#lib/errors.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import { Auth } from "../proto/gen/rpc.ts";
+import { encodeMessage } from "../proto/codec.ts";
+import { Auth } from "../proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
+import { getMethodPath, isRepeatable, type RpcMethod } from "../proto/rpc-method.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "./grpc-channel.ts";
-import {
-  CANCELED,
-  type ClientMethod,
-  DEADLINE_EXCEEDED,
-  GrpcClientStream,
-  UnprocessedError,
-} from "./grpc-client-stream.ts";
+import { CANCELED, DEADLINE_EXCEEDED, GrpcClientStream, UnprocessedError } from "./grpc-client-stream.ts";
 import { retryCall } from "./retry-call.ts";
 
 export interface GrpcClientOptions extends GrpcChannelOptions {
@@ -76,7 +74,7 @@ export class GrpcClient {
     const { user } = this.#options;
     if (user === undefined) return;
     try {
-      this.#token = (await this.call(Auth.Authenticate, user, options)).token;
+      this.#token = (await this.call(Auth.method.authenticate, user, options)).token;
     } catch (error) {
       // Like etcd's client, this one ignores credentials while authentication is off.
       if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.authNotEnabled.message) throw error;
@@ -88,9 +86,13 @@ export class GrpcClient {
    * server has processed the request.
    * @throws RpcError
    */
-  async call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: GrpcCallOptions): Promise<R> {
+  async call<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    options: GrpcCallOptions,
+  ): Promise<MessageShape<O>> {
     const { user, attemptsMax = Number.POSITIVE_INFINITY, sendBytesMax = SEND_BYTES_MAX } = this.#options;
-    const bytes = method.encodeRequest(request);
+    const bytes = encodeMessage(method.input, request);
     if (bytes.length > sendBytesMax) {
       const message = `trying to send message larger than max (${bytes.length} vs. ${sendBytesMax})`;
       throw new RpcError(Code.resourceExhausted, message);
@@ -98,7 +100,7 @@ export class GrpcClient {
     const deadline = computeDeadline(options);
     let channels = this.#selectChannels(options);
     let usedChannel: GrpcChannel | undefined;
-    const attempt = async (): Promise<R> => {
+    const attempt = async (): Promise<MessageShape<O>> => {
       usedChannel = undefined;
       const stream = await this.#open(method, options, deadline, channels);
       usedChannel = channels.find(({ isReady }) => isReady);
@@ -115,22 +117,22 @@ export class GrpcClient {
     };
     const isAllowed = (error: RpcError, attempts: number): boolean =>
       attempts < attemptsMax &&
-      (error instanceof UnprocessedError || (error.code === Code.unavailable && method.isRepeatable));
+      (error instanceof UnprocessedError || (error.code === Code.unavailable && isRepeatable(method)));
     return retryCall(attempt, {
-      logIn: user === undefined || method.path === Auth.Authenticate.path ? undefined : logIn,
+      logIn: user === undefined || isLogin(method) ? undefined : logIn,
       failOver,
       repeat: { isAllowed, pauseMs: RETRY_MS, deadline },
     });
   }
 
   /** Opens a streaming call, which is never retried. @throws RpcError */
-  async stream<Q, R>(
-    method: ClientMethod<Q, R>,
+  async stream<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
     options: GrpcCallOptions = {},
-  ): Promise<GrpcClientStream<Q, R>> {
+  ): Promise<GrpcClientStream<I, O>> {
     const deadline = computeDeadline(options);
     // Watches and keep-alives reopen long after the last login, so each gets a new token, as in etcd's client.
-    if (method.type === "bidi_stream") await this.logIn({ ...options, metadata: undefined });
+    if (method.methodKind === "bidi_streaming") await this.logIn({ ...options, metadata: undefined });
     return this.#open(method, options, deadline, this.#selectChannels(options));
   }
 
@@ -141,12 +143,12 @@ export class GrpcClient {
     this.#wakeWaiters();
   }
 
-  async #open<Q, R>(
-    method: ClientMethod<Q, R>,
+  async #open<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
     { signal, metadata }: GrpcCallOptions,
     deadline: number,
     channels: readonly GrpcChannel[],
-  ): Promise<GrpcClientStream<Q, R>> {
+  ): Promise<GrpcClientStream<I, O>> {
     const { receiveBytesMax = Number.POSITIVE_INFINITY } = this.#options;
     const closed = this.#closing.signal;
     for (;;) {
@@ -159,9 +161,9 @@ export class GrpcClient {
         continue;
       }
       try {
-        const stream = channel.request(method.path, {
+        const stream = channel.request(getMethodPath(method), {
           "grpc-timeout": timeoutMs <= TIMEOUT_MS_MAX ? `${timeoutMs}m` : undefined,
-          token: method.path === Auth.Authenticate.path ? undefined : this.#token,
+          token: isLogin(method) ? undefined : this.#token,
           ...metadata,
         });
         return new GrpcClientStream(method, stream, { timeoutMs, receiveBytesMax, signal, closed });
@@ -219,6 +221,10 @@ export class GrpcClient {
   #wakeWaiters(): void {
     for (const wake of this.#waiters) wake();
   }
+}
+
+function isLogin(method: DescMethod): boolean {
+  return method === Auth.method.authenticate;
 }
 
 function computeDeadline({ timeoutMs = Number.POSITIVE_INFINITY }: GrpcCallOptions): number {

@@ -1,9 +1,10 @@
 /** A client for programs that must keep working while members of an etcd cluster fail. */
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { parseDialTarget } from "../client/dial-target.ts";
-import type { ClientMethod } from "../client/grpc-client-stream.ts";
 import { requestMember } from "../client/http-client.ts";
 import { retryCall } from "../client/retry-call.ts";
 import type { RpcError } from "../proto/rpc-error.ts";
+import type { RpcMethod } from "../proto/rpc-method.ts";
 import { createUnavailableError, toEtcdError } from "./etcd-error.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import type { MemberConnection } from "./member-connection.ts";
@@ -30,17 +31,21 @@ export class EtcdClient {
   }
 
   /** Makes any unary call, and retries until the deadline while that is safe. @throws EtcdError */
-  call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: { readonly timeoutMs: number }): Promise<R> {
+  call<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    options: { readonly timeoutMs: number },
+  ): Promise<MessageShape<O>> {
     const deadline = performance.now() + options.timeoutMs;
     return this.#retry(deadline, (member) => member.call(method, request, deadline));
   }
 
   /** Sends one request and yields the responses until `signal` aborts. @throws EtcdError, also after a failover. */
-  async *stream<Q, R>(
-    method: ClientMethod<Q, R>,
-    request: Q,
+  async *stream<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
     signal: AbortSignal,
-  ): AsyncGenerator<R, void, void> {
+  ): AsyncGenerator<MessageShape<O>, void, void> {
     let member: MemberConnection | undefined;
     try {
       // Probe the member first. That renews an expired auth token, which a stream cannot do by itself.

@@ -1,9 +1,11 @@
 /** Implements Keyspace with etcd's v3 API. */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
-import { EventType, type KeyValue } from "../proto/gen/kv.ts";
-import * as rpc from "../proto/gen/rpc.ts";
+import { toNumber } from "../proto/codec.ts";
+import { Event_EventType, type KeyValue } from "../proto/gen/kv_pb.ts";
+import * as rpc from "../proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS } from "../proto/rpc-error.ts";
-import { decoded, type Encoded } from "../proto/wire.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { createUnavailableError, EtcdError } from "./etcd-error.ts";
 import { holdLease } from "./hold-lease.ts";
@@ -23,7 +25,12 @@ import type {
 
 const QUOTA_METRIC = /^etcd_server_quota_backend_bytes (\S+)$/m;
 const QUOTA_KEPT_MS = 60_000;
-const READ_ONLY_TXN = { ...rpc.KV.Txn, isRepeatable: true };
+const READ_ONLY_TXN = { ...rpc.KV.method.txn, idempotency: MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS };
+const COMPARE_RESULTS = {
+  equal: rpc.Compare_CompareResult.EQUAL,
+  less: rpc.Compare_CompareResult.LESS,
+  greater: rpc.Compare_CompareResult.GREATER,
+};
 
 type Client = Pick<EtcdClient, "call" | "stream" | "close"> & Partial<Pick<EtcdClient, "fetchMetrics">>;
 
@@ -37,18 +44,18 @@ export class EtcdKeyspace implements Keyspace {
   }
 
   async range(query: RangeQuery, timeoutMs: number): Promise<RangeResult> {
-    const response = await this.#client.call(rpc.KV.Range, toRangeRequest(query), { timeoutMs });
-    return toRangeResult(response, response.header?.revision ?? 0);
+    const response = await this.#client.call(rpc.KV.method.range, toRangeRequest(query), { timeoutMs });
+    return toRangeResult(response, toNumber(response.header?.revision ?? 0n));
   }
 
   async txn({ compare, success, failure = [] }: Txn, timeoutMs: number): Promise<TxnResult> {
     const method = [...success, ...failure].every(({ type }) => type === "range")
       ? READ_ONLY_TXN
-      : rpc.KV.Txn;
+      : rpc.KV.method.txn;
     const response = await this.#client.call(method, toTxnRequest({ compare, success, failure }), {
       timeoutMs,
     });
-    return toTxnResult(response, response.header?.revision ?? 0);
+    return toTxnResult(response, toNumber(response.header?.revision ?? 0n));
   }
 
   async *watch(
@@ -56,15 +63,19 @@ export class EtcdKeyspace implements Keyspace {
     startRevision: number,
     signal: AbortSignal,
   ): AsyncGenerator<readonly KeyEvent[], void, void> {
-    const createRequest = rpc.newWatchCreateRequest({ ...encodeSpan(span), startRevision, prevKv: true });
-    const responses = this.#client.stream(rpc.Watch.Watch, rpc.newWatchRequest({ createRequest }), signal);
+    const value = { ...encodeSpan(span), startRevision: BigInt(startRevision), prevKv: true };
+    const responses = this.#client.stream(
+      rpc.Watch.method.watch,
+      { requestUnion: { case: "createRequest", value } },
+      signal,
+    );
     for await (const { canceled, cancelReason, compactRevision, events } of responses) {
-      if (compactRevision > 0) throw new EtcdError("rejected", RPC_ERRORS.compacted);
+      if (compactRevision > 0n) throw new EtcdError("rejected", RPC_ERRORS.compacted);
       if (canceled) throw new EtcdError("rejected", { code: Code.canceled, message: cancelReason });
       yield events.map(({ type, kv, prevKv }) => ({
-        type: type === EventType.delete ? "delete" : "put",
+        type: type === Event_EventType.DELETE ? "delete" : "put",
         ...toKeyspacePair(kv),
-        isCreation: decoded(kv)?.version === 1,
+        isCreation: kv?.version === 1n,
         previous: prevKv && toKeyspacePair(prevKv),
       }));
     }
@@ -92,9 +103,9 @@ export class EtcdKeyspace implements Keyspace {
   }
 
   async space(timeoutMs: number): Promise<{ used: number; capacity: number | undefined }> {
-    const status = await this.#client.call(rpc.Maintenance.Status, {}, { timeoutMs });
-    const used = status.dbSizeInUse || status.dbSize;
-    if (status.dbSizeQuota > 0) return { used, capacity: status.dbSizeQuota };
+    const status = await this.#client.call(rpc.Maintenance.method.status, {}, { timeoutMs });
+    const used = toNumber(status.dbSizeInUse || status.dbSize);
+    if (status.dbSizeQuota > 0n) return { used, capacity: toNumber(status.dbSizeQuota) };
     // Before etcd 3.6, only the metrics have the quota.
     if (this.#quota === undefined || performance.now() > this.#quota.until) {
       const page = await this.#client.fetchMetrics?.(timeoutMs).catch(() => undefined);
@@ -124,22 +135,26 @@ function encodeSpan({ key, end = "" }: KeySpan): { key: Uint8Array; rangeEnd: Ui
   return { key: encodeText(key), rangeEnd: encodeText(end) };
 }
 
-function toRangeRequest(query: RangeQuery): rpc.RangeRequest {
+function toRangeRequest(query: RangeQuery): MessageInitShape<typeof rpc.RangeRequestSchema> {
   const { limit = 0, revision = 0, keysOnly = false, countOnly = false } = query;
-  return rpc.newRangeRequest({ ...encodeSpan(query), limit, revision, keysOnly, countOnly });
+  return { ...encodeSpan(query), limit: BigInt(limit), revision: BigInt(revision), keysOnly, countOnly };
 }
 
-function toCompare(condition: TxnCondition): rpc.Compare {
+function toCompare(condition: TxnCondition): MessageInitShape<typeof rpc.CompareSchema> {
   const { modRevision, is = "equal" } = condition;
-  return rpc.newCompare({
+  return {
     ...encodeSpan(condition),
-    target: rpc.CompareTarget.mod,
-    result: rpc.CompareResult[is],
-    modRevision,
-  });
+    target: rpc.Compare_CompareTarget.MOD,
+    result: COMPARE_RESULTS[is],
+    targetUnion: { case: "modRevision", value: BigInt(modRevision) },
+  };
 }
 
-function toTxnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
+function toTxnRequest({
+  compare,
+  success,
+  failure = [],
+}: Txn): MessageInitShape<typeof rpc.TxnRequestSchema> {
   return {
     compare: compare.map(toCompare),
     success: success.map(toRequestOp),
@@ -150,30 +165,30 @@ function toTxnRequest({ compare, success, failure = [] }: Txn): rpc.TxnRequest {
 function toTxnResult({ succeeded, responses }: rpc.TxnResponse, revision: number): TxnResult {
   const ranges: RangeResult[] = [];
   const nested: TxnResult[] = [];
-  for (const { responseRange, responseTxn } of responses) {
-    if (responseRange !== undefined) ranges.push(toRangeResult(responseRange, revision));
-    if (responseTxn !== undefined) nested.push(toTxnResult(responseTxn, revision));
+  for (const { response } of responses) {
+    if (response.case === "responseRange") ranges.push(toRangeResult(response.value, revision));
+    if (response.case === "responseTxn") nested.push(toTxnResult(response.value, revision));
   }
   return { revision, succeeded, ranges, nested };
 }
 
-function toRequestOp(operation: TxnOperation): rpc.RequestOp {
-  if (operation.type === "txn") return rpc.newRequestOp({ requestTxn: toTxnRequest(operation) });
-  if (operation.type === "range") return rpc.newRequestOp({ requestRange: toRangeRequest(operation) });
+function toRequestOp(operation: TxnOperation): MessageInitShape<typeof rpc.RequestOpSchema> {
+  if (operation.type === "txn") return { request: { case: "requestTxn", value: toTxnRequest(operation) } };
+  if (operation.type === "range")
+    return { request: { case: "requestRange", value: toRangeRequest(operation) } };
   if (operation.type === "delete")
-    return rpc.newRequestOp({ requestDeleteRange: rpc.newDeleteRangeRequest(encodeSpan(operation)) });
+    return { request: { case: "requestDeleteRange", value: encodeSpan(operation) } };
   const { key, value, lease = 0n } = operation;
-  return rpc.newRequestOp({
-    requestPut: rpc.newPutRequest({ key: encodeText(key), value: encodeText(value), lease }),
-  });
+  return {
+    request: { case: "requestPut", value: { key: encodeText(key), value: encodeText(value), lease } },
+  };
 }
 
 function toRangeResult({ kvs, count, more }: rpc.RangeResponse, revision: number): RangeResult {
-  return { revision, pairs: kvs.map(toKeyspacePair), count, more };
+  return { revision, pairs: kvs.map(toKeyspacePair), count: toNumber(count), more };
 }
 
-function toKeyspacePair(kv: KeyValue | Encoded | undefined): KeyspacePair {
-  const pair = decoded(kv);
-  if (pair === undefined) throw createUnavailableError("the member sent an event without a key");
-  return { key: utf8Decode(pair.key), value: utf8Decode(pair.value), modRevision: pair.modRevision };
+function toKeyspacePair(kv: KeyValue | undefined): KeyspacePair {
+  if (kv === undefined) throw createUnavailableError("the member sent an event without a key");
+  return { key: utf8Decode(kv.key), value: utf8Decode(kv.value), modRevision: toNumber(kv.modRevision) };
 }

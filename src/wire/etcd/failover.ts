@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import type { HandshakeAllowance } from "../client/handshake-allowance.ts";
-import { KV, newRangeRequest, type ResponseHeader } from "../proto/gen/rpc.ts";
+import { KV, type ResponseHeader } from "../proto/gen/rpc_pb.ts";
 import {
   createUnavailableError,
   type EtcdError,
@@ -49,7 +49,7 @@ export class Failover {
   /** When the unanswered probe of `#current` was sent. */
   #silentSince: number | undefined;
   #clusterId: bigint | undefined;
-  #term = 0;
+  #term = 0n;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -86,9 +86,9 @@ export class Failover {
    * @throws EtcdError if the member cannot serve calls.
    */
   async probe(member: MemberConnection, timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
-    const request = newRangeRequest({ key: utf8Encode(this.#options.probeKey), countOnly: true });
+    const request = { key: utf8Encode(this.#options.probeKey), countOnly: true };
     try {
-      const { header } = await member.call(KV.Range, request, performance.now() + timeoutMs);
+      const { header } = await member.call(KV.method.range, request, performance.now() + timeoutMs);
       if (header !== undefined) this.#observe(header);
     } catch (error) {
       // A rejection, such as of a wrong password, is no reason to fail over: every member would do the same, and the

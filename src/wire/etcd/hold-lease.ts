@@ -1,13 +1,20 @@
 /** Grants a lease and renews it in the background. Source: etcd `client/v3/lease.go`. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { ClientMethod } from "../client/grpc-client-stream.ts";
-import { Lease } from "../proto/gen/rpc.ts";
+import { toNumber } from "../proto/codec.ts";
+import { Lease } from "../proto/gen/rpc_pb.ts";
 import { RpcError } from "../proto/rpc-error.ts";
+import type { RpcMethod } from "../proto/rpc-method.ts";
 
 /** An EtcdClient or a GrpcClient. */
 interface Caller {
-  call<Q, R>(method: ClientMethod<Q, R>, request: Q, options: { readonly timeoutMs: number }): Promise<R>;
+  call<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    options: { readonly timeoutMs: number },
+  ): Promise<MessageShape<O>>;
 }
 
 export interface HeldLease {
@@ -19,7 +26,7 @@ export interface HeldLease {
 }
 
 /** Each renewal has its own stream, so that a member that hangs delays only one of them. */
-const RENEW = { ...Lease.LeaseKeepAlive, type: "unary", isRepeatable: true } as const;
+const RENEW = { ...Lease.method.leaseKeepAlive, methodKind: "unary" } as const;
 const RENEWALS_PER_TTL = 3;
 const RENEW_TIMEOUT_MS = 5000;
 const RENEW_RETRY_MS = 500;
@@ -38,15 +45,18 @@ export async function holdLease(
   timeoutMs: number,
   wantedId = 0n,
 ): Promise<HeldLease> {
-  const { id, ttl } = await client.call(Lease.LeaseGrant, { ttl: ttlSeconds, id: wantedId }, { timeoutMs });
+  const request = { TTL: BigInt(ttlSeconds), ID: wantedId };
+  const { ID: id, TTL } = await client.call(Lease.method.leaseGrant, request, { timeoutMs });
   const ending = new AbortController();
-  void renewUntilLost(client, id, ttl, ending.signal).finally(() => ending.abort());
+  void renewUntilLost(client, id, toNumber(TTL), ending.signal).finally(() => ending.abort());
   return {
     id,
     lost: ending.signal,
     release: async () => {
       ending.abort();
-      await client.call(Lease.LeaseRevoke, { id }, { timeoutMs: REVOKE_TIMEOUT_MS }).catch(() => undefined);
+      await client
+        .call(Lease.method.leaseRevoke, { ID: id }, { timeoutMs: REVOKE_TIMEOUT_MS })
+        .catch(() => undefined);
     },
   };
 }
@@ -66,8 +76,12 @@ async function renewUntilLost(
     if (signal.aborted) return;
     const sentAt = performance.now();
     try {
-      const { ttl } = await client.call(RENEW, { id }, { timeoutMs: Math.min(RENEW_TIMEOUT_MS, leftMs()) });
-      expiresAt = sentAt + ttl * 1000;
+      const { TTL } = await client.call(
+        RENEW,
+        { ID: id },
+        { timeoutMs: Math.min(RENEW_TIMEOUT_MS, leftMs()) },
+      );
+      expiresAt = sentAt + toNumber(TTL) * 1000;
       hasFailed = false;
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;

@@ -1,28 +1,16 @@
 /** The connection and the authentication token for one member of an etcd cluster. */
 
 import { setMaxListeners } from "node:events";
+import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { GrpcClient, type GrpcClientOptions } from "../client/grpc-client.ts";
-import {
-  CANCELED,
-  type ClientMethod,
-  DEADLINE_EXCEEDED,
-  type GrpcClientStream,
-} from "../client/grpc-client-stream.ts";
+import { CANCELED, DEADLINE_EXCEEDED, type GrpcClientStream } from "../client/grpc-client-stream.ts";
 import { HandshakeAllowance } from "../client/handshake-allowance.ts";
 import { retryCall } from "../client/retry-call.ts";
-import {
-  Auth,
-  KV,
-  Maintenance,
-  newRangeRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-  type ResponseHeader,
-  Watch,
-} from "../proto/gen/rpc.ts";
+import { Auth, KV, Maintenance, type ResponseHeader, Watch } from "../proto/gen/rpc_pb.ts";
 import { formatId } from "../proto/member-id.ts";
 import { Code, RpcError } from "../proto/rpc-error.ts";
+import { isRepeatable, type RpcMethod } from "../proto/rpc-method.ts";
 import { createUnavailableError, EtcdError, toEtcdError } from "./etcd-error.ts";
 
 export interface ConnectionOptions extends Pick<GrpcClientOptions, "tls" | "user" | "ignoresHttpProxy"> {
@@ -33,7 +21,7 @@ export interface ConnectionOptions extends Pick<GrpcClientOptions, "tls" | "user
 export type MemberIdentity = Pick<ResponseHeader, "clusterId" | "memberId">;
 
 /** The cheapest linearizable read. etcd checks the permission afterwards, so even a denial shows that it serves. */
-export const ANY_KEY = newRangeRequest({ key: Uint8Array.of(0), countOnly: true });
+export const ANY_KEY = { key: Uint8Array.of(0), countOnly: true };
 
 const LOGIN_TIMEOUT_MS = 3000;
 /** A rejected password is not sent again for this long, because each attempt costs the member a bcrypt hash. */
@@ -42,9 +30,11 @@ const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** Makes a member without a leader reject calls and end streams, instead of letting them wait. */
 const REQUIRE_LEADER = { hasleader: "true" };
 /** etcd sends the responses of these methods without a header. For an alarm, only etcd 3.4 does. */
-const HEADERLESS: ReadonlySet<string> = new Set(
-  [Maintenance.MoveLeader, Maintenance.Defragment, Maintenance.Alarm].map(({ path }) => path),
-);
+const HEADERLESS: ReadonlySet<DescMethod> = new Set([
+  Maintenance.method.moveLeader,
+  Maintenance.method.defragment,
+  Maintenance.method.alarm,
+]);
 
 /** A response came from a different member than the one that the connection was made for. */
 export class WrongMemberError extends EtcdError {
@@ -101,11 +91,11 @@ export class MemberConnection {
    * @throws RpcError
    */
   async verify(): Promise<void> {
-    const stream = await this.#grpc.stream(Watch.Watch, {
+    const stream = await this.#grpc.stream(Watch.method.watch, {
       timeoutMs: LOGIN_TIMEOUT_MS,
       metadata: REQUIRE_LEADER,
     });
-    stream.write(newWatchRequest({ createRequest: newWatchCreateRequest({ key: Uint8Array.of(0) }) }));
+    stream.write({ requestUnion: { case: "createRequest", value: { key: Uint8Array.of(0) } } });
     for await (const response of stream) return void this.#checkIdentity(response);
     throw createUnavailableError("the member ended the watch");
   }
@@ -116,7 +106,7 @@ export class MemberConnection {
    */
   async checkServing(): Promise<void> {
     const options = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: REQUIRE_LEADER };
-    await this.#grpc.call(KV.Range, ANY_KEY, options).catch((error: unknown) => {
+    await this.#grpc.call(KV.method.range, ANY_KEY, options).catch((error: unknown) => {
       const failure = this.explain(error, true);
       if (!failure.is("userEmpty") && !failure.is("permissionDenied")) throw error;
     });
@@ -127,9 +117,13 @@ export class MemberConnection {
    * @param deadline A `performance.now()` value.
    * @throws EtcdError
    */
-  call<Q, R>(method: ClientMethod<Q, R>, request: Q, deadline: number): Promise<R> {
+  call<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+    deadline: number,
+  ): Promise<MessageShape<O>> {
     let login: Promise<string | undefined> | undefined;
-    const attempt = async (): Promise<R> => {
+    const attempt = async (): Promise<MessageShape<O>> => {
       this.#token ??= this.#logIn();
       login = this.#token;
       const metadata = { ...REQUIRE_LEADER, token: await waitWithDeadline(login, deadline) };
@@ -137,9 +131,9 @@ export class MemberConnection {
         const timeoutMs = deadline - performance.now();
         const options = { timeoutMs, metadata, signal: this.#calls.signal };
         const response = await this.#grpc.call(method, request, options);
-        return HEADERLESS.has(method.path) ? response : this.#checkIdentity(response);
+        return HEADERLESS.has(method) ? response : this.#checkIdentity(response);
       } catch (error) {
-        throw this.explain(error, method.isRepeatable);
+        throw this.explain(error, isRepeatable(method));
       }
     };
     // The next attempt logs in, unless a concurrent call has already replaced the token.
@@ -150,13 +144,16 @@ export class MemberConnection {
   }
 
   /** Opens a stream with the auth token of the last call. @throws RpcError */
-  async stream<Q, R>(method: ClientMethod<Q, R>, signal: AbortSignal): Promise<GrpcClientStream<Q, R>> {
+  async stream<I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    signal: AbortSignal,
+  ): Promise<GrpcClientStream<I, O>> {
     return this.#grpc.stream(method, { signal, metadata: { ...REQUIRE_LEADER, token: await this.#token } });
   }
 
-  explain(error: unknown, isRepeatable: boolean): EtcdError {
+  explain(error: unknown, canRepeat: boolean): EtcdError {
     const message = `no response from ${this.endpoint} before a failover or leader change`;
-    return toEtcdError(error === CANCELED ? new RpcError(Code.unavailable, message) : error, isRepeatable);
+    return toEtcdError(error === CANCELED ? new RpcError(Code.unavailable, message) : error, canRepeat);
   }
 
   /** Fails the unary calls in progress. */
@@ -190,7 +187,7 @@ export class MemberConnection {
     try {
       const timeoutMs = this.allowance.extend(LOGIN_TIMEOUT_MS);
       const options = { timeoutMs, metadata: REQUIRE_LEADER, signal: this.#calls.signal };
-      return this.#checkIdentity(await this.#grpc.call(Auth.Authenticate, this.#user, options)).token;
+      return this.#checkIdentity(await this.#grpc.call(Auth.method.authenticate, this.#user, options)).token;
     } catch (error) {
       const failure = this.explain(error, true);
       if (failure.is("authNotEnabled")) return undefined;

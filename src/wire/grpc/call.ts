@@ -3,11 +3,11 @@
  * `ServerStream`. Source: gRPC `doc/PROTOCOL-HTTP2.md`; grpc-go `server.go`, `rpc_util.go`.
  */
 
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { getAddressLane } from "#lib/limits/scheduler.ts";
 import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "../proto/rpc-error.ts";
-import { EMPTY_BYTES } from "../proto/wire.ts";
 import { CallContext } from "./call-context.ts";
 import { type CallHost, describeUnknownMethod, type Expiring, type ServedMethod } from "./call-host.ts";
 import { COMPRESSED_BYTES_MIN, compress, decompressMessage } from "./compression.ts";

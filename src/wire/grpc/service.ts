@@ -4,8 +4,8 @@
  *
  * ```ts
  * const methods: Methods = new Map([
- *   ["/etcdserverpb.KV/Range", unary(decodeRangeRequest, encodeRangeResponse, (request, call) => range(request, call))],
- *   ["/etcdserverpb.Watch/Watch", bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) => watch(stream))],
+ *   ["/etcdserverpb.KV/Range", unary(decode, encode, (request, call) => range(request, call))],
+ *   ["/etcdserverpb.Watch/Watch", bidiStream(decode, encode, (stream) => watch(stream))],
  * ]);
  * ```
  */

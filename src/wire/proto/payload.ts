@@ -6,7 +6,8 @@
  * it holds a nested request, which starts with its own field 1. Sources: etcd `api/etcdserverpb/raft_internal.proto`,
  * `server/etcdserver/server.go` (applyEntryNormal).
  */
-import { decodeInternalRaftRequest, type InternalRaftRequest } from "./gen/raft-internal.ts";
+import { decodeMessage, getFieldsByNumber } from "./codec.ts";
+import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
 import type { Request } from "./request.ts";
 import { decodeRequest } from "./request-codec.ts";
 import { Reader } from "./wire.ts";
@@ -22,39 +23,6 @@ export type EntryPayload =
       readonly name: string;
       readonly request: InternalRaftRequest;
     };
-
-/** Fields of InternalRaftRequest that hold a request; 2 holds a v2 request. */
-const V3_REQUESTS: Readonly<Record<number, string>> = {
-  3: "range",
-  4: "put",
-  5: "delete_range",
-  6: "txn",
-  7: "compaction",
-  8: "lease_grant",
-  9: "lease_revoke",
-  10: "alarm",
-  11: "lease_checkpoint",
-  1000: "auth_enable",
-  1011: "auth_disable",
-  1012: "authenticate",
-  1013: "auth_status",
-  1100: "auth_user_add",
-  1101: "auth_user_delete",
-  1102: "auth_user_get",
-  1103: "auth_user_change_password",
-  1104: "auth_user_grant_role",
-  1105: "auth_user_revoke_role",
-  1106: "auth_user_list",
-  1107: "auth_role_list",
-  1200: "auth_role_add",
-  1201: "auth_role_delete",
-  1202: "auth_role_get",
-  1203: "auth_role_grant_permission",
-  1204: "auth_role_revoke_permission",
-  1300: "cluster_version_set",
-  1301: "cluster_member_attr_set",
-  1302: "downgrade_info_set",
-};
 
 /**
  * Decodes an entry's data.
@@ -84,13 +52,15 @@ export function isBareRequest(data: Uint8Array): boolean {
 
 function decodeInternal(data: Uint8Array): EntryPayload {
   const reader = new Reader(data, "raft request");
+  const fields = getFieldsByNumber(InternalRaftRequestSchema);
+  const { header, ID } = InternalRaftRequestSchema.field;
   let name = "";
   while (reader.next()) {
     if (reader.field === 2) return { type: "v2", request: decodeRequest(reader.bytes()) };
-    if (name === "" && reader.field !== 1 && reader.field !== 100)
-      name = V3_REQUESTS[reader.field] ?? `field_${reader.field}`;
+    const field = fields.get(reader.field);
+    if (name === "" && field !== header && field !== ID) name = field?.name ?? `field_${reader.field}`;
     reader.skip();
   }
-  const request = decodeInternalRaftRequest(data);
-  return { type: "v3", id: request.header?.id ?? request.id, name, request };
+  const request = decodeMessage(InternalRaftRequestSchema, data);
+  return { type: "v3", id: request.header?.ID ?? request.ID, name, request };
 }

@@ -1,12 +1,18 @@
 /** The types of the v3 requests in the Raft log and of their responses, keyed by InternalRaftRequest field. Pure. */
-import type { EmptyResponse, InternalRaftRequest } from "./gen/raft-internal.ts";
-import type * as rpc from "./gen/rpc.ts";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type {
+  EmptyResponse,
+  InternalRaftRequest,
+  InternalRaftRequestSchema,
+} from "./gen/raft_internal_pb.ts";
+import type { DeleteRangeResult, PutResult, RangeResult, TxnResult } from "./gen/results_pb.ts";
+import type * as rpc from "./gen/rpc_pb.ts";
 
 export interface V3Responses {
-  readonly range: rpc.RangeResponse;
-  readonly put: rpc.PutResponse;
-  readonly deleteRange: rpc.DeleteRangeResponse;
-  readonly txn: rpc.TxnResponse;
+  readonly range: RangeResult;
+  readonly put: PutResult;
+  readonly deleteRange: DeleteRangeResult;
+  readonly txn: TxnResult;
   readonly compaction: rpc.CompactionResponse;
   readonly leaseGrant: rpc.LeaseGrantResponse;
   readonly leaseRevoke: rpc.LeaseRevokeResponse;
@@ -36,4 +42,7 @@ export interface V3Responses {
 
 export type V3Kind = keyof V3Responses & keyof InternalRaftRequest;
 export type V3Requests = { readonly [K in V3Kind]: NonNullable<InternalRaftRequest[K]> };
+type RequestInit = Exclude<MessageInitShape<typeof InternalRaftRequestSchema>, InternalRaftRequest>;
+/** The requests as `create` takes them: complete messages, or plain objects with only some fields. */
+export type V3RequestInits = { readonly [K in V3Kind]: NonNullable<RequestInit[K]> };
 export type V3Response = V3Responses[V3Kind];

@@ -1,12 +1,11 @@
 /**
- * The part of the protocol buffers encoding that etcd's messages need: varints, bytes and strings. Pure.
+ * Reads and writes single protobuf fields, for Raft's messages, the WAL, snapshots and the peer streams, and to split or
+ * join long messages. Generated messages use `codec.ts`. Pure.
  *
  * A count (term, index, length) is a JavaScript number and must be a safe integer. A 64-bit id is a bigint, assembled
  * from two 32-bit halves. Source: protobuf.dev/programming-guides/encoding.
  */
 
-import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
-import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 
 const WIRE_VARINT = 0;
@@ -18,24 +17,6 @@ const WIRE_TYPES = (1 << WIRE_VARINT) | (1 << WIRE_FIXED64) | (1 << WIRE_BYTES) 
 
 /** The highest valid field number. */
 const FIELD_MAX = 0x1fff_ffff;
-
-/**
- * Messages that are nested more deeply are rejected, well before the stack overflows. This is twice the depth of the
- * deepest transaction that etcd accepts (128 operations of two messages each).
- */
-const DEPTH_MAX = 600;
-
-export const EMPTY_BYTES = new Uint8Array(0);
-
-/** An already encoded message, which a Writer copies unchanged. */
-export interface Encoded {
-  readonly encoded: Uint8Array;
-}
-
-/** Returns the message, or undefined if it is only available in encoded form. */
-export function decoded<T extends object>(message: T | Encoded | undefined): T | undefined {
-  return message === undefined || "encoded" in message ? undefined : message;
-}
 
 // Viewing a 64-bit number as two 32-bit halves avoids bigint arithmetic. Their order depends on endianness.
 const wide = new BigUint64Array(1);
@@ -63,7 +44,6 @@ export class Reader {
   readonly #bytes: Uint8Array;
   readonly #messageName: string;
   readonly #end: number;
-  readonly #depth: number;
   #at: number;
   #wireType = 0;
   /** The halves of the varint that was read last. */
@@ -71,17 +51,11 @@ export class Reader {
   #high = 0;
 
   /** @param messageName The kind of message, for error messages. */
-  constructor(bytes: Uint8Array, messageName: string, start = 0, end = bytes.length, depth = 0) {
+  constructor(bytes: Uint8Array, messageName: string, start = 0, end = bytes.length) {
     this.#bytes = bytes;
     this.#messageName = messageName;
     this.#at = start;
     this.#end = end;
-    this.#depth = depth;
-  }
-
-  /** The offset of the next unread byte in the input. */
-  get position(): number {
-    return this.#at;
   }
 
   /** Advances to the next field. Returns false at the end of the message. */
@@ -114,56 +88,6 @@ export class Reader {
     return wide[0] ?? 0n;
   }
 
-  int64(): bigint {
-    return BigInt.asIntN(64, this.uint64());
-  }
-
-  /** Reads a uint64 and clamps it to the safe integers. */
-  safeUint(): number {
-    this.#expect(WIRE_VARINT, "a number");
-    this.#varint();
-    return this.#high > 0x1f_ffff ? Number.MAX_SAFE_INTEGER : this.#high * 0x1_0000_0000 + this.#low;
-  }
-
-  /** Reads an int64 and clamps it to the safe integers. */
-  safeInt(): number {
-    this.#expect(WIRE_VARINT, "a number");
-    this.#varint();
-    const value = (this.#high | 0) * 0x1_0000_0000 + this.#low;
-    if (value > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;
-    return value < Number.MIN_SAFE_INTEGER ? Number.MIN_SAFE_INTEGER : value;
-  }
-
-  /** Reads an int32 or an enum value. Higher bits are dropped. */
-  int32(): number {
-    this.#expect(WIRE_VARINT, "a number");
-    this.#varint();
-    return this.#low | 0;
-  }
-
-  /** Reads a uint32. Higher bits are dropped. */
-  uint32(): number {
-    this.#expect(WIRE_VARINT, "a number");
-    this.#varint();
-    return this.#low;
-  }
-
-  /** Appends a single int32, or a packed list of them, to `list`. */
-  int32s(list: number[]): void {
-    if (this.#wireType !== WIRE_BYTES) {
-      list.push(this.int32());
-      return;
-    }
-    const length = this.#readLength();
-    const end = this.#at;
-    this.#at -= length;
-    while (this.#at < end) {
-      this.#varint();
-      list.push(this.#low | 0);
-    }
-    if (this.#at !== end) throw this.createError(`field ${this.field} ends within a number`);
-  }
-
   bool(): boolean {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();
@@ -176,23 +100,23 @@ export class Reader {
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
-  /** Reads a string and preserves bytes that are not valid UTF-8 (`src/lib/bytes/raw-text.ts`). */
-  string(): string {
-    const length = this.#readLength();
-    return decodeRawText(this.#bytes, this.#at - length, this.#at);
-  }
-
-  /** Reads a string and replaces invalid UTF-8 with U+FFFD. */
-  wellFormed(): string {
-    const length = this.#readLength();
-    return utf8Decode(this.#bytes, this.#at - length, this.#at);
-  }
-
   /** Returns a reader for the nested message in the current field. */
   message(messageName: string): Reader {
     const length = this.#readLength();
-    if (this.#depth === DEPTH_MAX) throw this.createError(`messages are nested ${DEPTH_MAX} deep`);
-    return new Reader(this.#bytes, messageName, this.#at - length, this.#at, this.#depth + 1);
+    return new Reader(this.#bytes, messageName, this.#at - length, this.#at);
+  }
+
+  /** Skips a field that must be bytes or a string. */
+  skipBytes(): void {
+    this.#readLength();
+  }
+
+  /** Skips a field that must be a number, or a packed list of numbers if `isList` is set. */
+  skipNumbers(isList: boolean): void {
+    if (isList && this.#wireType === WIRE_BYTES) {
+      const list = this.message(this.#messageName);
+      while (list.#at < list.#end) list.#varint();
+    } else this.bool();
   }
 
   skip(): void {
@@ -304,10 +228,6 @@ export class Writer {
     this.#bytes = new Uint8Array(size + FIELD_BYTES);
   }
 
-  clear(): void {
-    this.#at = 0;
-  }
-
   /** Bytes written so far. */
   get length(): number {
     return this.#at;
@@ -327,24 +247,6 @@ export class Writer {
     this.#varint64(value);
   }
 
-  /** Writes a signed safe integer. A negative number takes ten bytes, even in a 32-bit field. */
-  int(field: number, value: number): void {
-    if (value < 0) this.uint64(field, BigInt(value));
-    else this.uint(field, value);
-  }
-
-  /** Writes a packed list, or nothing if the list is empty. */
-  int32s(field: number, values: readonly number[]): void {
-    if (values.length === 0) return;
-    const body = this.begin(field);
-    for (const value of values) {
-      this.#reserve(FIELD_BYTES);
-      if (value < 0) this.#varint64(BigInt(value));
-      else this.#varint(value);
-    }
-    this.end(body);
-  }
-
   bool(field: number, value: boolean): void {
     this.#reserve(FIELD_BYTES);
     this.#varint(field * 8);
@@ -356,51 +258,11 @@ export class Writer {
     this.raw(value);
   }
 
-  string(field: number, value: string): void {
-    this.head(field, value.length);
-    const start = this.#at;
-    this.#reserve(value.length);
-    const bytes = this.#bytes;
-    for (let i = 0; i < value.length; i += 1) {
-      const code = value.charCodeAt(i);
-      if (code >= 0x80) {
-        // The length assumed ASCII, so write the field again.
-        this.#at = start - getVarintSize(value.length) - getVarintSize(field * 8);
-        this.bytes(field, encodeRawText(value));
-        return;
-      }
-      bytes[start + i] = code;
-    }
-    this.#at = start + value.length;
-  }
-
   /** Writes the tag and length of a field. The caller must write `length` bytes next. */
   head(field: number, length: number): void {
     this.#reserve(FIELD_BYTES);
     this.#varint(field * 8 + WIRE_BYTES);
     this.#varint(length);
-  }
-
-  /** Opens a field whose length is not known yet. @returns The position to pass to `end`. */
-  begin(field: number): number {
-    this.#reserve(FIELD_BYTES);
-    this.#varint(field * 8 + WIRE_BYTES);
-    this.#at += 1;
-    return this.#at;
-  }
-
-  /** Closes the field that `begin` opened. */
-  end(start: number): void {
-    const length = this.#at - start;
-    if (length >= 0x80) {
-      // Only one byte was reserved for the length.
-      const more = getVarintSize(length) - 1;
-      this.#reserve(more);
-      this.#bytes.copyWithin(start + more, start, this.#at);
-      this.#at = start - 1;
-      this.#varint(length);
-      this.#at += length;
-    } else this.#bytes[start - 1] = length;
   }
 
   /** Appends bytes without a tag or length. */
@@ -460,12 +322,4 @@ export class Writer {
     }
     this.#bytes[this.#at++] = rest;
   }
-}
-
-const shared = new Writer();
-
-/** Returns the shared writer. The caller must finish its message before anything else is encoded. */
-export function emptyWriter(): Writer {
-  shared.clear();
-  return shared;
 }

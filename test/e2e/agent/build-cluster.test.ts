@@ -29,8 +29,7 @@ import {
 } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import { CompareTarget, KV, Lease } from "#wire/proto/gen/rpc.ts";
+import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 
 const REVISION = 2e12;
 const FLAGS = ["--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"];
@@ -56,43 +55,49 @@ function connect(lab: Lab, { clientUrl }: Member, name: string): MemberConnectio
 /** The acknowledged state of each key: its revision and lease, or undefined if it must be absent. */
 type Acknowledged = Map<
   string,
-  { readonly modRevision: number | undefined; readonly lease: bigint } | undefined
+  { readonly modRevision: bigint | undefined; readonly lease: bigint } | undefined
 >;
 
 /** A key has no entry in `acknowledged` while a write to it is in flight, because either outcome is then right. */
 async function writeRound(app: MemberConnection, round: number, acknowledged: Acknowledged): Promise<void> {
   const key = `app/${round}`;
-  const { id: lease } = await app.call(Lease.LeaseGrant, { id: BigInt(round), ttl: 3600 }, getDeadline());
-  const put = await app.call(KV.Put, buildPut(key, "first"), getDeadline());
+  const { ID: lease } = await app.call(
+    Lease.method.leaseGrant,
+    { ID: BigInt(round), TTL: 3600n },
+    getDeadline(),
+  );
+  const put = await app.call(KV.method.put, buildPut(key, "first"), getDeadline());
   const isUnchanged = buildCompare(key, {
-    target: CompareTarget.mod,
-    modRevision: put.header?.revision ?? 0,
+    target: Compare_CompareTarget.MOD,
+    targetUnion: { case: "modRevision", value: put.header?.revision ?? 0n },
   });
   const swap = await app.call(
-    KV.Txn,
+    KV.method.txn,
     buildTxn([putOp(key, "second", { lease })], [isUnchanged]),
     getDeadline(),
   );
   acknowledged.set(key, { modRevision: swap.header?.revision, lease });
-  await app.call(KV.Txn, buildTxn([putOp(key, "too late")], [isUnchanged]), getDeadline());
+  await app.call(KV.method.txn, buildTxn([putOp(key, "too late")], [isUnchanged]), getDeadline());
   if (round % 4 > 1) return;
   acknowledged.delete(key);
-  if (round % 4 === 0) await app.call(KV.DeleteRange, buildDelete(key), getDeadline());
-  else await app.call(Lease.LeaseRevoke, { id: lease }, getDeadline());
+  if (round % 4 === 0) await app.call(KV.method.deleteRange, buildDelete(key), getDeadline());
+  else await app.call(Lease.method.leaseRevoke, { ID: lease }, getDeadline());
   acknowledged.set(key, undefined);
 }
 
 async function killUnderLoad(lab: Lab, member: Member): Promise<Acknowledged> {
   const app = connect(lab, member, "app");
   const acknowledged: Acknowledged = new Map([["denied", undefined]]);
-  await expect(app.call(KV.Put, buildPut("denied"), getDeadline())).rejects.toThrow("permission denied");
+  await expect(app.call(KV.method.put, buildPut("denied"), getDeadline())).rejects.toThrow(
+    "permission denied",
+  );
   let round = 0;
   const writeUntil = async (last: number): Promise<void> => {
     while (round < last) await writeRound(app, ++round, acknowledged);
   };
   const others = Promise.allSettled(Array.from({ length: 7 }, () => writeUntil(1000)));
   await writeUntil(30);
-  await connect(lab, member, "root").call(KV.Compact, { revision: 20, physical: false }, getDeadline());
+  await connect(lab, member, "root").call(KV.method.compact, { revision: 20n }, getDeadline());
   await writeUntil(round + 30);
   await member.program.stop("SIGKILL");
   app.close();
@@ -145,17 +150,19 @@ test.for([
       await member.program.waitForOutput(READY);
 
       const root = connect(lab, member, "root");
-      const { header, kvs } = await root.call(KV.Range, buildRange("\0", "\0"), getDeadline());
+      const { header, kvs } = await root.call(KV.method.range, buildRange("\0", "\0"), getDeadline());
       const stored = new Map(
-        (kvs as KeyValue[]).map(({ key, modRevision, lease }) => [decodeLatin1(key), { modRevision, lease }]),
+        kvs.map(({ key, modRevision, lease }) => [decodeLatin1(key), { modRevision, lease }]),
       );
-      expect(header).toMatchObject({ clusterId: cluster.id, revision: REVISION });
+      expect(header).toMatchObject({ clusterId: cluster.id, revision: BigInt(REVISION) });
       expect([...acknowledged.keys()].map((key) => [key, stored.get(key)])).toEqual([...acknowledged]);
       expect(stored.has("early")).toBe(true);
       const app = connect(lab, member, "app");
-      await expect(app.call(KV.Put, buildPut("denied"), getDeadline())).rejects.toThrow("permission denied");
-      const put = await app.call(KV.Put, buildPut("app/new", "", { lease: 2n }), getDeadline());
-      expect(put.header?.revision).toBe(REVISION + 1);
+      await expect(app.call(KV.method.put, buildPut("denied"), getDeadline())).rejects.toThrow(
+        "permission denied",
+      );
+      const put = await app.call(KV.method.put, buildPut("app/new", "", { lease: 2n }), getDeadline());
+      expect(put.header?.revision).toBe(BigInt(REVISION + 1));
     }
   },
 );

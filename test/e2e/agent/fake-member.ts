@@ -1,11 +1,14 @@
 /** A server that imitates one member at its peer and client URL, and records the calls that it gets. */
+
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createTcpServer, type Socket } from "node:net";
+import { create } from "@bufbuild/protobuf";
 import type { Member } from "#etcd/members/member.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 export class FakeMember {
@@ -18,7 +21,7 @@ export class FakeMember {
   onCall: (name: string) => void = () => undefined;
 
   constructor(clusterId: bigint, self: Member, members: readonly Member[] = [self]) {
-    this.header = rpc.newResponseHeader({ clusterId, memberId: self.id });
+    this.header = create(rpc.ResponseHeaderSchema, { clusterId, memberId: self.id });
     this.members = members;
     const http = createServer(({ url }, response) => {
       response.setHeader("X-Etcd-Cluster-Id", formatId(clusterId));
@@ -64,14 +67,20 @@ export class FakeMember {
   #respond(stream: ServerHttp2Stream, name: string): void {
     const { header } = this;
     this.calls.push(name);
-    const members = this.members.map((member) => rpc.newMember(member));
-    const plain = (): Uint8Array => rpc.encodeLeaseRevokeResponse({ header });
+    const members = this.members.map((member) => ({
+      ID: member.id,
+      name: member.name,
+      peerURLs: [...member.peerUrls],
+      clientURLs: [...member.clientUrls],
+      isLearner: member.isLearner,
+    }));
+    const plain = (): Uint8Array => encodeMessage(rpc.LeaseRevokeResponseSchema, { header });
     const answers: Record<string, () => Uint8Array> = {
       ...Object.fromEntries(["Watch", "Range", "Authenticate", "LeaseRevoke"].map((each) => [each, plain])),
-      Status: () => rpc.encodeStatusResponse(rpc.newStatusResponse({ header, leader: header.memberId })),
-      MemberList: () => rpc.encodeMemberListResponse({ header, members }),
-      LeaseGrant: () => rpc.encodeLeaseGrantResponse(rpc.newLeaseGrantResponse({ header, id: 1n, ttl: 15 })),
-      Txn: () => rpc.encodeTxnResponse({ header, succeeded: true, responses: [] }),
+      Status: () => encodeMessage(rpc.StatusResponseSchema, { header, leader: header.memberId }),
+      MemberList: () => encodeMessage(rpc.MemberListResponseSchema, { header, members }),
+      LeaseGrant: () => encodeMessage(rpc.LeaseGrantResponseSchema, { header, ID: 1n, TTL: 15n }),
+      Txn: () => encodeMessage(rpc.TxnResponseSchema, { header, succeeded: true }),
     };
     const body = answers[name]?.();
     const status = body

@@ -11,7 +11,8 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { BALANCERS, FRONT_ENDS } from "./balancers.ts";
 
 const BASE = "https://127.0.0.1";
@@ -23,7 +24,7 @@ const NGINX_SKIPS_MS = 4000;
 
 function grpcPut(token: string): Buffer {
   const key = Buffer.from(`/_etcd/registry/${token.slice(-32)}/members/a1`);
-  const message = encodePutRequest(newPutRequest({ key, value: Buffer.from(VALUE) }));
+  const message = encodeMessage(PutRequestSchema, { key, value: Buffer.from(VALUE) });
   return Buffer.from([0, 0, 0, 0, message.length, ...message]);
 }
 

@@ -1,10 +1,13 @@
 /** Traffic that is cheap to send, and that once crashed or stalled a node, or used up its memory. */
+
 import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import type { Attack, Attacks } from "./attack.ts";
 import { encodeGrpcCalls, encodeUnread, encodeWatchCalls, toFolderRange } from "./requests.ts";
 import {
@@ -23,27 +26,29 @@ import {
 const MEGABYTE = "v".repeat(1_000_000);
 const LARGE = toFolderRange("large");
 const LARGE_JSON = { key: btoa("large/"), range_end: btoa("large0") };
-const READ = rpc.newRequestOp({ requestRange: rpc.newRangeRequest(LARGE) });
-const WRITE = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: Buffer.from("small") }) });
+const READ = create(rpc.RequestOpSchema, { request: { case: "requestRange", value: LARGE } });
+const WRITE = create(rpc.RequestOpSchema, {
+  request: { case: "requestPut", value: { key: Buffer.from("small") } },
+});
 const PREVIOUS = { key: Buffer.from("large/0"), prevKv: true, ignoreValue: true };
 const DELETED_JSON = { key: btoa("k"), range_end: btoa("l") };
 const DELETION_SETTLE_MS = 1000;
 
 const times = <T>(length: number, item: (at: number) => T): T[] =>
   Array.from({ length }, (_, at) => item(at));
-const encodeRanges = (count: number, fields: Partial<rpc.RangeRequest>): Buffer =>
-  encodeGrpcCalls(count, "KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest(fields)));
-const encodePuts = (count: number, fields: Partial<rpc.PutRequest>): Buffer =>
-  encodeGrpcCalls(count, "KV/Put", rpc.encodePutRequest(rpc.newPutRequest(fields)));
+const encodeRanges = (count: number, fields: MessageInitShape<typeof rpc.RangeRequestSchema>): Buffer =>
+  encodeGrpcCalls(count, "KV/Range", encodeMessage(rpc.RangeRequestSchema, fields));
+const encodePuts = (count: number, fields: MessageInitShape<typeof rpc.PutRequestSchema>): Buffer =>
+  encodeGrpcCalls(count, "KV/Put", encodeMessage(rpc.PutRequestSchema, fields));
 const encodeTxns = (count: number, success: rpc.RequestOp[], firstId = 1): Buffer =>
-  encodeGrpcCalls(count, "KV/Txn", rpc.encodeTxnRequest(rpc.newTxnRequest({ success })), firstId);
+  encodeGrpcCalls(count, "KV/Txn", encodeMessage(rpc.TxnRequestSchema, { success }), firstId);
 
 /** Small requests with large responses, which the attacker never reads. */
 const UNREAD_RESPONSES: Attacks = {
   "node-unread-watches": leaveUnread(
     putLargeValue,
     50,
-    encodeWatchCalls(100, { ...LARGE, startRevision: 1 }),
+    encodeWatchCalls(100, { ...LARGE, startRevision: 1n }),
   ),
   "unread-ranges": leaveUnread(putLargeValue, 5, encodeRanges(1000, { key: Buffer.from("large/a") })),
   "unread-ranges-on-many-connections": leaveUnread(putLargeFolder, 200, encodeRanges(1, LARGE)),
@@ -59,7 +64,7 @@ const UNREAD_RESPONSES: Attacks = {
   "unread-watches-on-many-connections": leaveUnread(
     putLargeFolder,
     1000,
-    encodeWatchCalls(1, { ...LARGE, startRevision: 1 }),
+    encodeWatchCalls(1, { ...LARGE, startRevision: 1n }),
   ),
   "unread-previous-values": leaveMegabytesUnread(1, 1, encodePuts(900, PREVIOUS)),
   "unread-transactions": leaveMegabytesUnread(1, 1, encodeTxns(900, [WRITE, READ])),
@@ -86,7 +91,7 @@ const UNREAD_RESPONSES: Attacks = {
       const attack = (socket: Socket, index: number): void => {
         const key = Buffer.from(String(index));
         const put = encodePuts(1, { key, value: new Uint8Array(16_000) });
-        const read = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+        const read = create(rpc.RequestOpSchema, { request: { case: "requestRange", value: { key } } });
         const reads = encodeTxns(30, [WRITE, ...times(127, () => read)], 3);
         socket.resume().write(encodeUnread(put, reads));
       };
@@ -98,7 +103,7 @@ const UNREAD_RESPONSES: Attacks = {
     async start({ port }) {
       await postV3(port, "lease/grant", { ID: 1, TTL: 3600 });
       for (const name of "abcde") await postV3(port, "kv/put", { key: btoa(name + MEGABYTE), lease: 1 });
-      const request = rpc.encodeLeaseTimeToLiveRequest({ id: 1n, keys: true });
+      const request = encodeMessage(rpc.LeaseTimeToLiveRequestSchema, { ID: 1n, keys: true });
       const calls = encodeGrpcCalls(10, "Lease/LeaseTimeToLive", request);
       sendAndHold(port, 100, encodeUnread(calls), getConnectionAddress);
     },
@@ -117,7 +122,7 @@ const UNREAD_RESPONSES: Attacks = {
     async start({ port }) {
       await putMegabytes(port, 20);
       await postV3(port, "kv/deleterange", LARGE_JSON);
-      const watch = encodeWatchCalls(1, { ...LARGE, startRevision: 22, prevKv: true });
+      const watch = encodeWatchCalls(1, { ...LARGE, startRevision: 22n, prevKv: true });
       sendAndHold(port, 300, encodeUnread(watch), getConnectionAddress);
     },
   },

@@ -1,10 +1,12 @@
 /** Builds the bytes that attacks send. */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { encode } from "dns-packet";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { data, HELLO, headers, httpHeaders, message, settings } from "#test/unit/wire/grpc/support/frames.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 
 /** After these HTTP/2 settings, the server may not send the body of any response. */
 export const NO_WINDOW = settings([Setting.initialWindowSize, 0]);
@@ -34,11 +36,14 @@ export function toFolderRange(folder: string): { key: Buffer; rangeEnd: Buffer }
 export const toMembersRange = (token = ""): ReturnType<typeof toFolderRange> =>
   toFolderRange(`/_etcd/registry/${token}/members`);
 
-export function encodeWatch(fields: Partial<rpc.WatchCreateRequest>): Uint8Array {
-  return rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest: rpc.newWatchCreateRequest(fields) }));
+export function encodeWatch(fields: MessageInitShape<typeof rpc.WatchCreateRequestSchema>): Uint8Array {
+  return encodeMessage(rpc.WatchRequestSchema, { requestUnion: { case: "createRequest", value: fields } });
 }
 
-export function encodeWatchCalls(count: number, fields: Partial<rpc.WatchCreateRequest>): Buffer {
+export function encodeWatchCalls(
+  count: number,
+  fields: MessageInitShape<typeof rpc.WatchCreateRequestSchema>,
+): Buffer {
   return encodeGrpcCalls(count, "Watch/Watch", encodeWatch(fields));
 }
 

@@ -1,9 +1,11 @@
 /** Traffic that is cheap to send, and that once crashed or stalled the discovery service, or used up its memory. */
+
 import { createSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { HELLO } from "#test/unit/wire/grpc/support/frames.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import type { Attacks, Victim } from "./attack.ts";
 import {
   buildSrvQuery,
@@ -42,11 +44,16 @@ export const SERVICE_ATTACKS: Attacks = {
       const { port } = victim;
       const token = await createToken(port, 1);
       await register(port, token, "abc");
-      const put = rpc.newPutRequest({
+      const put = {
         key: Buffer.from(`/_etcd/registry/${token}/members/abc`),
         value: Buffer.from("b=http://b.test:2380"),
-      });
-      sendAndLeave(http2(victim), 1, encodeGrpcCalls(1, "KV/Put", rpc.encodePutRequest(put)), 10);
+      };
+      sendAndLeave(
+        http2(victim),
+        1,
+        encodeGrpcCalls(1, "KV/Put", encodeMessage(rpc.PutRequestSchema, put)),
+        10,
+      );
     },
   },
   "service-rapid-reset": { target: "service", start: ({ port }) => resetRapidly(port, 1) },
@@ -188,5 +195,5 @@ function sendAndLeave(port: Port, connections: number, frames: Buffer, idleMs: n
 /** Opens watches on the whole history of a large token, and reads none of it. */
 async function watchLargeToken({ port }: Victim, to: Port = port): Promise<void> {
   const members = toMembersRange(await createLargeToken(port));
-  sendAndHold(to, 50, encodeUnread(encodeWatchCalls(100, { ...members, startRevision: 1 })));
+  sendAndHold(to, 50, encodeUnread(encodeWatchCalls(100, { ...members, startRevision: 1n })));
 }

@@ -2,12 +2,14 @@
  * etcd 3.6's discovery client, call by call. It retries every error, and never rereads the list once it watches, so a
  * lost event leaves it waiting. Source: etcd `server/etcdserver/api/v3discovery/discovery.go@release-3.6`.
  */
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Client, credentials, type ServiceError, status } from "@grpc/grpc-js";
 import { FRONT_ENDS } from "#test/release/deploy/balancers.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { computeEtcdMemberId } from "#test/unit/discovery/http/etcd-client.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { type Entry, type MemberHistory, type Outcome, parsePeerUrl, parseToken } from "./history.ts";
 
 const REQUEST_TIMEOUT_MS = 5000;
@@ -30,7 +32,10 @@ interface List {
 }
 
 const decodeValue = ({ value }: KeyValue): string => Buffer.from(value).toString();
-const toEntry = (kv: KeyValue): Entry => ({ url: parsePeerUrl(decodeValue(kv)), index: kv.createRevision });
+const toEntry = (kv: KeyValue): Entry => ({
+  url: parsePeerUrl(decodeValue(kv)),
+  index: toNumber(kv.createRevision),
+});
 
 class FatalError extends Error {}
 
@@ -71,12 +76,12 @@ export class V3Member {
   }
 
   async #list(): Promise<List> {
-    const [size] = (await this.#range({ key: this.#key("_config/size") })).kvs as KeyValue[];
+    const [size] = (await this.#range({ key: this.#key("_config/size") })).kvs;
     if (size === undefined) throw new FatalError("discovery: size key not found");
     const sentAt = performance.now();
     const { header, kvs } = await this.#range(this.#members());
-    const entries = (kvs as KeyValue[]).map(toEntry).toSorted((a, b) => a.index - b.index);
-    const index = header?.revision ?? 0;
+    const entries = kvs.map(toEntry).toSorted((a, b) => a.index - b.index);
+    const index = toNumber(header?.revision ?? 0n);
     this.#history.listings.push({ sentAt, index, entries });
     return { size: Number(decodeValue(size)), index, urls: entries.map(({ url }) => url) };
   }
@@ -84,26 +89,26 @@ export class V3Member {
   async #register(name: string): Promise<void> {
     const { url } = this.#history;
     const key = this.#key(`members/${computeEtcdMemberId([url], this.#token)}`);
-    const request = rpc.newPutRequest({ key, value: Buffer.from(`${name}=${url}`) });
-    await this.#call("Put", rpc.encodePutRequest(request), rpc.decodePutResponse);
+    const request = { key, value: Buffer.from(`${name}=${url}`) };
+    await this.#call("Put", encodeMessage(rpc.PutRequestSchema, request), (bytes) =>
+      decodeMessage(rpc.PutResponseSchema, bytes),
+    );
     this.#history.acknowledged = { at: performance.now() };
   }
 
   async #wait({ size, index, urls }: List): Promise<string[]> {
     const known = new Set(urls);
-    let startRevision = index + 1;
+    let startRevision = BigInt(index + 1);
     while (known.size < size) {
-      const stream = this.#client.makeBidiStreamRequest(
-        "/etcdserverpb.Watch/Watch",
-        toBuffer,
-        rpc.decodeWatchResponse,
+      const stream = this.#client.makeBidiStreamRequest("/etcdserverpb.Watch/Watch", toBuffer, (bytes) =>
+        decodeMessage(rpc.WatchResponseSchema, bytes),
       );
-      const createRequest = rpc.newWatchCreateRequest({ ...this.#members(), startRevision });
-      stream.write(rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest })));
+      const value = { ...this.#members(), startRevision };
+      stream.write(encodeMessage(rpc.WatchRequestSchema, { requestUnion: { case: "createRequest", value } }));
       stream.on("data", ({ events, canceled }: rpc.WatchResponse) => {
         for (const kv of events.map((event) => event.kv as KeyValue)) {
           known.add(toEntry(kv).url);
-          startRevision = kv.modRevision + 1;
+          startRevision = kv.modRevision + 1n;
         }
         if (canceled || known.size >= size) stream.cancel();
       });
@@ -121,8 +126,10 @@ export class V3Member {
     return { key: this.#key("members"), rangeEnd: this.#key("membert") };
   }
 
-  #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
-    return this.#call("Range", rpc.encodeRangeRequest(rpc.newRangeRequest(fields)), rpc.decodeRangeResponse);
+  #range(fields: MessageInitShape<typeof rpc.RangeRequestSchema>): Promise<rpc.RangeResponse> {
+    return this.#call("Range", encodeMessage(rpc.RangeRequestSchema, fields), (bytes) =>
+      decodeMessage(rpc.RangeResponseSchema, bytes),
+    );
   }
 
   #call<T>(method: string, request: Uint8Array, decode: (bytes: Buffer) => T): Promise<T> {

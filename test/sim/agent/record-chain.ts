@@ -1,4 +1,5 @@
 /** The child process that stores the pieces: the real `ChainRecorder`, with a simulated watch and destination. */
+import { create } from "@bufbuild/protobuf";
 import { raceWithAbort } from "#agent/abort.ts";
 import type { Chunks } from "#agent/backup/destination.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
@@ -7,8 +8,9 @@ import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainId, ChainProgress, ChainStart, PieceInfo } from "#agent/rules/backups/pieces.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { type Event, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
-import { encodeWatchResponse, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { type Event, EventSchema } from "#wire/proto/gen/kv_pb.ts";
+import { type WatchRequest, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import type { Backup } from "./backups.ts";
 import { checkPiece } from "./checkers/backups-are-regular.ts";
@@ -104,14 +106,19 @@ export class Chain {
     const { host, data } = this.member;
     let startRevision = 0;
     const stream = {
-      write: ({ createRequest }: WatchRequest) => (startRevision = createRequest?.startRevision ?? 0),
-      [Symbol.asyncIterator]: () => this.#watch(startRevision),
+      write({ requestUnion }: WatchRequest) {
+        if (requestUnion.case === "createRequest") startRevision = toNumber(requestUnion.value.startRevision);
+      },
+      readEncoded: () => this.#watch(startRevision),
     };
     // The recorder only asks for the member's status and for the header of a read, so one response serves both.
     const call = (): Promise<object> => {
       if (!this.member.serves || host.has("watchFails")) return Promise.reject(NO_RESPONSE);
-      const header = { revision: data.cluster.committed.revision, raftTerm: data.applied.term };
-      return Promise.resolve({ header, raftAppliedIndex: data.applied.index });
+      const header = {
+        revision: BigInt(data.cluster.committed.revision),
+        raftTerm: BigInt(data.applied.term),
+      };
+      return Promise.resolve({ header, raftAppliedIndex: BigInt(data.applied.index) });
     };
     return {
       call,
@@ -128,7 +135,10 @@ export class Chain {
       if (!this.member.takesPart || revision < next) continue;
       if (compactRevision > next) {
         host.world.states.add("chain ended by a compaction");
-        yield encodeWatchResponse(newWatchResponse({ canceled: true, compactRevision }));
+        yield encodeMessage(WatchResponseSchema, {
+          canceled: true,
+          compactRevision: BigInt(compactRevision),
+        });
         return;
       }
       const entries: Entry[] = [];
@@ -136,7 +146,7 @@ export class Chain {
         if (entry.revision > entry.previous.revision) entries.unshift(entry);
       next = revision + 1;
       this.#noteArrival(entries);
-      yield encodeWatchResponse(newWatchResponse({ events: entries.map(toEvent) }));
+      yield encodeMessage(WatchResponseSchema, { events: entries.map(toEvent) });
     }
   }
 
@@ -193,5 +203,5 @@ function getLastRevision({ entries }: Arrival): number {
 }
 
 function toEvent({ revision, write }: Entry): Event {
-  return newEvent({ kv: newKeyValue({ key: Buffer.from(String(write)), modRevision: revision }) });
+  return create(EventSchema, { kv: { key: Buffer.from(String(write)), modRevision: BigInt(revision) } });
 }

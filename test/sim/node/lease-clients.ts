@@ -2,7 +2,6 @@
  * The lease workload: clients grant, renew and abandon leases. Each lease must expire, but not before its promised
  * time. Renewals mirror `src/node/member/lease-service.ts`.
  */
-import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";
@@ -68,7 +67,7 @@ export class LeaseClients {
     const ttl = random.between(2, 5);
     const key = `${LEASED}${id}`;
     node.request(
-      (replica) => replica.requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id, ttl })),
+      (replica) => replica.requests.proposeV3("leaseGrant", { ID: id, TTL: BigInt(ttl) }),
       (outcome) => {
         if (outcome.type !== "responded") return;
         const promised = now + (ttl * 1000) / UNIT_MS;
@@ -105,7 +104,7 @@ export class LeaseClients {
       this.#world.countState("checkpoints taken back");
       leader.request(
         (replica) =>
-          replica.requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id, remainingTtl: 0 }] }),
+          replica.requests.proposeV3("leaseCheckpoint", { checkpoints: [{ ID: id, remainingTTL: 0n }] }),
         (outcome) => {
           if (outcome.type === "responded") this.#renew(leader, held, requestedAt);
         },

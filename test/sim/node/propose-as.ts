@@ -5,14 +5,14 @@ import type { V3Command } from "#etcd/state/command.ts";
 import { checkProposal, needsCurrentAuthState } from "#etcd/state/permissions.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
+import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
 import type { SimNode } from "./node.ts";
 
 export function proposeAs<K extends V3Kind>(
   node: SimNode,
   user: string,
   kind: K,
-  request: V3Requests[K],
+  request: V3RequestInits[K],
   onOutcome: (outcome: RequestOutcome) => void,
 ): void {
   // The compiler cannot tell that `kind` and `request` form a member of the union.

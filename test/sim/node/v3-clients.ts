@@ -20,8 +20,9 @@ import {
 import { GUARDED, GUEST, WRITER } from "#test/support/linearizability/v3/grants.ts";
 import type { Call, Change } from "#test/support/linearizability/v3/keyspace.ts";
 import { decodeText, responseToOutcome, toV3Request } from "#test/support/linearizability/v3/requests.ts";
-import { decodeKeyValue, EventType } from "#wire/proto/gen/kv.ts";
-import { decodeWatchResponse, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../violation.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
@@ -159,7 +160,7 @@ export class V3Clients {
   #append(replica: Replica): void {
     const from = this.#lastRevision + 1;
     for (const { main, key, isTombstone, stored } of replica.v3.kv.readChangesSince(from)) {
-      const value = isTombstone ? undefined : decodeText(decodeKeyValue(stored).value);
+      const value = isTombstone ? undefined : decodeText(decodeMessage(KeyValueSchema, stored).value);
       const changes = this.#log[main - FIRST_REVISION];
       if (changes === undefined) this.#log.push([{ key, value }]);
       else changes.push({ key, value });
@@ -218,7 +219,7 @@ export class V3Clients {
     if (delivered <= node.replica.v3.kv.compactRevision || delivered < FIRST_REVISION) return;
     const revision = this.#world.random.between(Math.max(1, node.replica.v3.kv.compactRevision), delivered);
     node.request(
-      (replica) => replica.requests.proposeV3("compaction", newCompactionRequest({ revision })),
+      (replica) => replica.requests.proposeV3("compaction", { revision: BigInt(revision) }),
       (outcome) => {
         if (outcome.type === "responded") this.#world.countState("compactions");
       },
@@ -255,11 +256,11 @@ export class V3Clients {
   }
 
   #onBatch(watch: SimWatch, batch: WatchBatch): void {
-    for (const { kv, type } of decodeWatchResponse(batch.fields).events) {
-      if (kv === undefined || "encoded" in kv) throw new Violation("watches", "an event without a key");
-      const value = type === EventType.put ? decodeText(kv.value) : undefined;
-      watch.events.push({ key: decodeText(kv.key), value, revision: kv.modRevision });
-      watch.next = kv.modRevision + 1;
+    for (const { kv, type } of decodeMessage(WatchResponseSchema, batch.fields).events) {
+      if (kv === undefined) throw new Violation("watches", "an event without a key");
+      const value = type === Event_EventType.PUT ? decodeText(kv.value) : undefined;
+      watch.events.push({ key: decodeText(kv.key), value, revision: toNumber(kv.modRevision) });
+      watch.next = toNumber(kv.modRevision) + 1;
     }
   }
 

@@ -19,7 +19,7 @@ import { createOwnConnector } from "#agent/member/own-connector.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { ChildMember } from "#agent/member/process/child-member.ts";
 import { ChildProgram } from "#agent/member/process/child-program.ts";
-import { readCluster } from "#agent/member/read-cluster.ts";
+import { readCluster, toMember } from "#agent/member/read-cluster.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { updatePeerUrls } from "#agent/membership/update-peer-urls.ts";
@@ -32,14 +32,14 @@ import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { GrpcClient } from "#wire/client/grpc-client.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { toNumericId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { KEY } from "./backup/jobs/stored-machine.ts";
 import { reserveUrl, startMachine } from "./start-machine.ts";
 
 const TIMEOUT_MS = 30_000;
-const READ_AND_WRITE = 2;
 const RECORD = { step: "add", name: "b", peerUrls: ["http://127.0.0.1:1"], voters: 0 } as const;
 
 let a: Awaited<ReturnType<typeof startMachine>>;
@@ -95,7 +95,7 @@ describe("a machine that joins", () => {
 
   test("cannot write its record once its lock has passed to another machine", async () => {
     const lost = await (await survey()).tryLock();
-    await a.call(rpc.KV.DeleteRange, rpc.newDeleteRangeRequest({ key: Buffer.from(JOIN_LOCK_KEY) }));
+    await a.call(rpc.KV.method.deleteRange, { key: Buffer.from(JOIN_LOCK_KEY) });
     const held = await (await survey()).tryLock();
     await expect(lost?.write(RECORD)).rejects.toMatchObject({ code: "lock_lost" });
     await lost?.release();
@@ -169,18 +169,18 @@ describe("an agent", () => {
 
   test("corrects its member's peer URLs in the cluster's list", async () => {
     const { settings, clusterId, memberId, peerUrl } = a;
-    const { members } = await a.call(rpc.Cluster.MemberUpdate, {
-      id: toNumericId(memberId),
-      peerUrls: [await reserveUrl()],
+    const { members } = await a.call(rpc.Cluster.method.memberUpdate, {
+      ID: toNumericId(memberId),
+      peerURLs: [await reserveUrl()],
     });
-    const own = withHexId(must(members[0], () => "the cluster has no member"));
+    const own = withHexId(toMember(must(members[0], () => "the cluster has no member")));
     const { machine } = createMachine(
       settings,
       new ChildProgram(a.command, silentLogger, writeRevocationFile),
       silentLogger,
     );
     const readUrls = async () =>
-      (await a.call(rpc.Cluster.MemberList, { linearizable: true })).members[0]?.peerUrls;
+      (await a.call(rpc.Cluster.method.memberList, { linearizable: true })).members[0]?.peerURLs;
     await withScope(a.signal, async (signal) => {
       const local = new LocalMachine(machine, createTokenReader(settings, signal), signal);
       // This only ends with its signal.
@@ -194,16 +194,20 @@ describe("an agent", () => {
     const revision = await a.put("large");
     await a.maintenance.compact(revision);
     await a.maintenance.compact(revision);
-    const old = rpc.newRangeRequest({ key: Buffer.from("large"), revision: revision - 1 });
-    await expect(a.call(rpc.KV.Range, old)).rejects.toThrow("compacted");
-    const before = await a.call(rpc.Maintenance.Status, {});
+    const old = { key: Buffer.from("large"), revision: BigInt(revision - 1) };
+    await expect(a.call(rpc.KV.method.range, old)).rejects.toThrow("compacted");
+    const before = await a.call(rpc.Maintenance.method.status, {});
     await a.maintenance.defragment();
-    expect((await a.call(rpc.Maintenance.Status, {})).dbSize).toBeLessThan(before.dbSize);
+    expect((await a.call(rpc.Maintenance.method.status, {})).dbSize).toBeLessThan(before.dbSize);
   });
 
   test("sees and disarms the NOSPACE alarm of a member that is gone", async () => {
-    const alarm = { action: rpc.AlarmAction.activate, memberId: 7n, alarm: rpc.AlarmType.nospace };
-    await a.call(rpc.Maintenance.Alarm, alarm);
+    const alarm = {
+      action: rpc.AlarmRequest_AlarmAction.ACTIVATE,
+      memberID: 7n,
+      alarm: rpc.AlarmType.NOSPACE,
+    };
+    await a.call(rpc.Maintenance.method.alarm, alarm);
     expect((await readCluster(a.connection)).alarms).toEqual([{ member: "7", type: "NOSPACE" }]);
     expect((await a.openCluster().survey()).alarm).toBeDefined();
     await a.maintenance.disarm("7");
@@ -254,14 +258,18 @@ test("an agent notices that its user could not replace a member", async () => {
   const peerUrl = await reserveUrl();
   const b = await startMachine("b", peerUrl, `--initial-cluster=b=${peerUrl}`, "--bcrypt-cost=4");
   onTestFinished(() => b.stop());
-  const everything = { permType: READ_AND_WRITE, key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
+  const everything = {
+    permType: Permission_Type.READWRITE,
+    key: Buffer.from([0]),
+    rangeEnd: Buffer.from([0]),
+  };
   for (const name of ["root", "app"]) {
-    await b.call(rpc.Auth.RoleAdd, { name });
-    await b.call(rpc.Auth.RoleGrantPermission, { name, perm: everything });
-    await b.call(rpc.Auth.UserAdd, rpc.newAuthUserAddRequest({ name, password: "secret" }));
-    await b.call(rpc.Auth.UserGrantRole, { user: name, role: name });
+    await b.call(rpc.Auth.method.roleAdd, { name });
+    await b.call(rpc.Auth.method.roleGrantPermission, { name, perm: everything });
+    await b.call(rpc.Auth.method.userAdd, { name, password: "secret" });
+    await b.call(rpc.Auth.method.userGrantRole, { user: name, role: name });
   }
-  await b.call(rpc.Auth.AuthEnable, {});
+  await b.call(rpc.Auth.method.authEnable, {});
   const check = (user: string): Promise<void> => {
     const flags = [`--user=${user}:secret`, "--insecure-transport"];
     const { etcd } = b.command;

@@ -1,4 +1,6 @@
 /** Runs a real member in this process. */
+
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { onTestFinished } from "vitest";
 import type { OpenCluster } from "#agent/machine.ts";
 import { openClusterAccess } from "#agent/member/cluster-access.ts";
@@ -17,10 +19,11 @@ import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { KEY } from "./backup/jobs/stored-machine.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -48,9 +51,11 @@ export async function startMachine(name: string, peerUrl: string, ...more: reado
   const { settings } = command;
   const access = openClusterAccess(settings.member, settings.credentials);
   const connection = new MemberConnection(clientUrl, access);
-  const call = <Q, R>(method: ClientMethod<Q, R>, request: Q): Promise<R> =>
-    connection.call(method, request, performance.now() + TIMEOUT_MS);
-  const { header } = await call(rpc.Maintenance.Status, {});
+  const call = <I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+  ): Promise<MessageShape<O>> => connection.call(method, request, performance.now() + TIMEOUT_MS);
+  const { header } = await call(rpc.Maintenance.method.status, {});
   const { clusterId, memberId } = must(header, () => "the status has no header");
   const identity = { clusterId: formatId(clusterId), memberId: formatId(memberId) };
   const network = openMemberNetwork(settings, () => Promise.resolve(undefined), signal);
@@ -65,8 +70,8 @@ export async function startMachine(name: string, peerUrl: string, ...more: reado
     network,
     maintenance: openMaintenance(settings, identity, signal),
     async put(key: string): Promise<number> {
-      const request = rpc.newPutRequest({ key: Buffer.from(key), value: Buffer.alloc(20_000) });
-      return (await call(rpc.KV.Put, request)).header?.revision ?? 0;
+      const request = { key: Buffer.from(key), value: Buffer.alloc(20_000) };
+      return toNumber((await call(rpc.KV.method.put, request)).header?.revision ?? 0n);
     },
     openCluster(id = identity.clusterId): OpenCluster {
       const cluster = network.openCluster({ id, peerUrls: [peerUrl] });

@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { SIZES } from "#discovery/config/memory-plan.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { openServer } from "./http/socket.ts";
 import { utf8, V3TestClient } from "./v3/client.ts";
 
@@ -24,12 +23,12 @@ test("each watch of a stream is charged with its keys until it is canceled", asy
   const watchBytes = SIZES.watch + key.length + rangeEnd.length;
   const streamBytes = SIZES.connection + SIZES.http2 + SIZES.call;
   const stream = new V3TestClient(url).watch();
-  for (const watchId of [1, 2, 3]) {
-    stream.send({ createRequest: newWatchCreateRequest({ key, rangeEnd, watchId }) });
+  for (const watchId of [1n, 2n, 3n]) {
+    stream.send({ case: "createRequest", value: { key, rangeEnd, watchId } });
     await stream.next();
   }
   await expect.poll(() => budget.bytes).toBe(streamBytes + 3 * watchBytes);
-  stream.send({ cancelRequest: { watchId: 2 } });
+  stream.send({ case: "cancelRequest", value: { watchId: 2n } });
   await expect.poll(() => budget.bytes).toBe(streamBytes + 2 * watchBytes);
 });
 

@@ -4,16 +4,17 @@
  */
 
 import { deepStrictEqual, strictEqual } from "node:assert";
+import { type DescMessage, toJsonString } from "@bufbuild/protobuf";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { parseSingleJsonValue } from "#node/api/v2/json-value.ts";
-import { parseJsonFields } from "#node/api/v3/gateway/json-message.ts";
-import { formatMessageJson } from "#node/api/v3/gateway/message-json.ts";
+import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
-import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { drawFields, getDescriptor } from "./random-message.ts";
+import { drawMessage } from "./random-message.ts";
 
 const REQUESTS = 3000;
 const TOKEN = /"(?:[^"\\]|\\.)*"|[\w.+-]+|./gs;
@@ -32,19 +33,17 @@ const REPLACEMENTS = [
 
 export function fuzzJson(seed: number): Promise<number> {
   const random = new Random(seed);
-  const descriptors = METHODS.map(({ requestName }) => getDescriptor(requestName));
+  const schemas = METHODS.map(({ input }) => input);
   for (let count = 0; count < REQUESTS; count += 1) {
-    const descriptor = random.chance(200)
-      ? getDescriptor("etcdserverpb.TxnRequest")
-      : random.pick(descriptors);
-    const encoded = descriptor.encode(drawFields(random, descriptor));
-    let json = formatMessageJson(descriptor.decode(encoded), descriptor);
+    const schema = random.chance(200) ? TxnRequestSchema : random.pick(schemas);
+    const message = drawMessage(random, schema);
+    let json = toJsonString(schema, message, { useProtoFieldName: true });
     try {
-      deepStrictEqual(descriptor.encode(runToEnd(parseJsonFields(Buffer.from(json), descriptor))), encoded);
+      deepStrictEqual(runToEnd(encodeJsonRequest(schema, Buffer.from(json))), encodeMessage(schema, message));
       json = damage(random, json);
-      checkDamaged(json, descriptor);
+      checkDamaged(json, schema);
     } catch (cause) {
-      throw new Error(`${descriptor.name} from ${json}`, { cause });
+      throw new Error(`${schema.name} from ${json}`, { cause });
     }
   }
   return Promise.resolve(2 * REQUESTS);
@@ -57,7 +56,7 @@ export function damage(random: Random, json: string): string {
   return tokens.join("");
 }
 
-function checkDamaged(json: string, descriptor: MessageDescriptor): void {
+function checkDamaged(json: string, schema: DescMessage): void {
   const isValid = !(parseSingleJsonValue(json) instanceof JsonError);
   strictEqual(isValid, parses(json), "the splitter and JSON.parse disagree");
   const bytes = Buffer.from(json);
@@ -66,7 +65,7 @@ function checkDamaged(json: string, descriptor: MessageDescriptor): void {
     const end = splitter.scan(bytes);
     if (splitter.isIncomplete || json.trim() === "") return;
     const value = end === -1 ? bytes : bytes.subarray(0, end);
-    descriptor.decode(descriptor.encode(runToEnd(parseJsonFields(value, descriptor))));
+    decodeMessage(schema, runToEnd(encodeJsonRequest(schema, value)));
     strictEqual(parses(value.toString()), true, "the gateway accepted invalid JSON");
   } catch (error) {
     if (!(error instanceof RpcError || error instanceof JsonError)) throw error;

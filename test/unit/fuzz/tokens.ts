@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { create } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { Access } from "#discovery/access/access.ts";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
@@ -32,7 +33,11 @@ import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, listMembers, NOW } from "#test/unit/discovery/support/make.ts";
 import { storeOldToken } from "#test/unit/discovery/support/old-tokens.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
-import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import {
+  PutRequestSchema,
+  type RangeRequest_SortTarget,
+  RangeRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 
 const TOKENS = 60;
@@ -181,7 +186,10 @@ async function operate(
   const putV2 = (path: string, text: string) =>
     http(path, { method: "PUT", body: new URLSearchParams({ value: text }) });
   const putV3 = (path: string, text: string) =>
-    kv.put(newPutRequest({ key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }), call);
+    kv.put(
+      create(PutRequestSchema, { key: Buffer.from(key + path), value: Buffer.from(text), prevKv: true }),
+      call,
+    );
   const registrations = [() => putV2(`/${id}`, value), () => putV3(`/members/${id}`, value)];
   const edits = [
     () =>
@@ -204,11 +212,11 @@ async function operate(
     () => http("", { headers: { Accept: "text/html" } }),
     () =>
       kv.range(
-        newRangeRequest({
+        create(RangeRequestSchema, {
           key: Buffer.from(`${key}/`),
           rangeEnd: Buffer.from(`${key}0`),
-          sortTarget: random.below(6),
-          limit: random.below(3),
+          sortTarget: random.below(6) as RangeRequest_SortTarget,
+          limit: BigInt(random.below(3)),
         }),
         call,
       ),

@@ -4,21 +4,25 @@
  */
 
 import { deepStrictEqual } from "node:assert";
+import { create } from "@bufbuild/protobuf";
 import { Registry } from "@prometheus-io/client";
 import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api } from "#node/api/v3/api.ts";
-import { formatMessageJson } from "#node/api/v3/gateway/message-json.ts";
+import { formatJsonResponse } from "#node/api/v3/gateway/json-response.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { TestCall, TestStream } from "#test/unit/node/api/v3/support/calls.ts";
 import { failIfBootstrapped, Lab, newCluster } from "#test/unit/node/member/running.ts";
 import { awaitWholeMessage, type Methods } from "#wire/grpc/service.ts";
-import { AlarmAction, encodeRangeResponse, newAlarmRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
+import { AlarmRequest_AlarmAction, AlarmRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
-import { drawFields, getDescriptor } from "./random-message.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import { drawMessage } from "./random-message.ts";
 
 const CALLS = 800;
 /** The oldest stream or waiting call is cancelled when more than this many are open. */
@@ -59,8 +63,12 @@ async function whileRunning(node: RunningNode, work: Promise<void>): Promise<voi
 }
 
 function readKeysAt({ v3 }: RunningNode, revision: number): Uint8Array {
-  const everything = newRangeRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision });
-  return encodeRangeResponse({ ...v3.node.machine.kv.range(everything), header: undefined });
+  const everything = create(RangeRequestSchema, {
+    key: Uint8Array.of(0),
+    rangeEnd: Uint8Array.of(0),
+    revision: BigInt(revision),
+  });
+  return encodeMessage(RangeResultSchema, { ...v3.node.machine.kv.range(everything), header: undefined });
 }
 
 async function sendCalls(random: Random, { v3: operations }: RunningNode): Promise<void> {
@@ -82,7 +90,9 @@ async function sendCalls(random: Random, { v3: operations }: RunningNode): Promi
     registry: new Registry(),
     logger: createLogger("error", (line) => findings.push(line)),
   });
-  const paths = METHODS.flatMap(({ path }) => Array.from({ length: getWeight(path) }, () => path));
+  const paths = METHODS.map(getMethodPath).flatMap((path) =>
+    Array.from({ length: getWeight(path) }, () => path),
+  );
   const open: TestCall[] = [];
   for (let count = 0; count < CALLS && findings.length === 0; count += 1) {
     const path = random.pick(paths);
@@ -101,24 +111,27 @@ async function sendCalls(random: Random, { v3: operations }: RunningNode): Promi
 }
 
 async function disarmAlarms(node: RunningNode["v3"]["node"]): Promise<void> {
-  const { alarms } = await node.propose("alarm", newAlarmRequest());
-  for (const alarm of alarms) await node.propose("alarm", { ...alarm, action: AlarmAction.deactivate });
+  const { alarms } = await node.propose("alarm", create(AlarmRequestSchema));
+  for (const { memberID, alarm } of alarms)
+    await node.propose(
+      "alarm",
+      create(AlarmRequestSchema, { action: AlarmRequest_AlarmAction.DEACTIVATE, memberID, alarm }),
+    );
 }
 
 async function sendCall(random: Random, methods: Methods, call: TestCall): Promise<void> {
   const method = must(methods.get(call.path), () => `${call.path} is not served`);
-  const info = METHODS.find(({ path }) => path === call.path);
-  const request = getDescriptor(info?.requestName);
-  const response = getDescriptor(info?.responseName);
+  const { input, output } = must(
+    METHODS.find((each) => getMethodPath(each) === call.path),
+    () => `${call.path} is unknown`,
+  );
   // A second voting member would never start, and the cluster would lose its quorum.
-  const nextRequest = (): Uint8Array => request.encode({ ...drawFields(random, request), isLearner: true });
+  const nextRequest = (): Uint8Array =>
+    encodeMessage(input, { ...drawMessage(random, input), isLearner: true });
   const stream = new TestStream(call);
   stream.room = random.pick([1, Number.POSITIVE_INFINITY]);
   if (method.type === "unary")
-    formatMessageJson(
-      response.decode(await awaitWholeMessage(method.handle(nextRequest(), call), call)),
-      response,
-    );
+    formatJsonResponse(output, await awaitWholeMessage(method.handle(nextRequest(), call), call));
   else if (method.type === "server_stream") method.open(nextRequest(), stream);
   else {
     const requests = Array.from({ length: random.between(1, 5) }, nextRequest);

@@ -10,7 +10,8 @@ import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { computeMedian } from "#test/support/lab/rig/measure.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { Watch } from "#wire/proto/gen/rpc.ts";
+import { Watch } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { HoldingClient, waitForText } from "./client.ts";
 import { createToken, createWatch, encodeWatch, fillHeaderTables } from "./kinds.ts";
 import { startService } from "./servers.ts";
@@ -90,7 +91,7 @@ const KINDS: readonly ChargedKind[] = [
     name: "a stream with 20 watches",
     hasSocket: false,
     async hold(client, token) {
-      const stream = client.startCall(Watch.Watch.path, encodeTokenWatch(token));
+      const stream = client.startCall(getMethodPath(Watch.method.watch), encodeTokenWatch(token));
       for (let watches = 1; watches < 20; watches++) {
         await once(stream, "data");
         stream.write(message(encodeTokenWatch(token)));

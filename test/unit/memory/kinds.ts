@@ -3,6 +3,7 @@
  * has a long value that the server uses, a `padded` one has bytes that it ignores, and a `repetitive` one has many small
  * parts that grow when they are decoded.
  */
+
 import { randomBytes, randomUUID } from "node:crypto";
 import { on, once } from "node:events";
 import { expect } from "vitest";
@@ -11,18 +12,12 @@ import { concatBytes } from "#lib/bytes/bytes.ts";
 import { block, frame, HELLO, message, settings } from "#test/unit/wire/grpc/support/frames.ts";
 import { FrameLog } from "#test/unit/wire/grpc/support/raw-client.ts";
 import { FrameFlag, FrameType, Setting } from "#wire/grpc/http2/http2.ts";
-import { Election, newCampaignRequest } from "#wire/proto/gen/election.ts";
-import { Health } from "#wire/proto/gen/health.ts";
-import { Lock } from "#wire/proto/gen/lock.ts";
-import {
-  KV,
-  Lease,
-  newRangeRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-  Watch,
-  type WatchCreateRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { Health } from "#wire/proto/gen/health_pb.ts";
+import { Lock } from "#wire/proto/gen/lock_pb.ts";
+import { KV, Lease, Watch, type WatchCreateRequest, WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { Writer } from "#wire/proto/wire.ts";
 import { type Headers, type HoldingClient, type HttpRequest, waitForText } from "./client.ts";
 import { startAgent, startNode, startProxy, startService } from "./servers.ts";
@@ -70,9 +65,12 @@ function padMessage(bytes: Uint8Array, length: number): Uint8Array {
   return concatBytes([bytes, writer.finish()]);
 }
 
-export function encodeWatch(key: string, fields: Partial<WatchCreateRequest> = {}): Uint8Array {
-  const createRequest = newWatchCreateRequest({ key: Buffer.from(key), ...fields });
-  return Watch.Watch.encodeRequest(newWatchRequest({ createRequest }));
+export function encodeWatch(
+  key: string,
+  fields: Partial<Omit<WatchCreateRequest, "$typeName">> = {},
+): Uint8Array {
+  const value = { key: Buffer.from(key), ...fields };
+  return encodeMessage(WatchRequestSchema, { requestUnion: { case: "createRequest", value } });
 }
 
 export async function createWatch(
@@ -80,8 +78,14 @@ export async function createWatch(
   request: Uint8Array,
   headers?: Headers,
 ): Promise<void> {
-  const [response] = await once(client.startCall(Watch.Watch.path, request, headers), "data");
-  expect(Watch.Watch.decodeResponse(response.subarray(5))).toMatchObject({ created: true, canceled: false });
+  const [response] = await once(
+    client.startCall(getMethodPath(Watch.method.watch), request, headers),
+    "data",
+  );
+  expect(decodeMessage(Watch.method.watch.output, response.subarray(5))).toMatchObject({
+    created: true,
+    canceled: false,
+  });
 }
 
 export async function createToken(
@@ -171,7 +175,7 @@ const SERVICE_KINDS: readonly Kind[] = [
     prepare(client) {
       const key = "/_etcd/registry/token/members/";
       const large = encodeWatch(key + fill(990), { rangeEnd: Buffer.from(`${key}Y${fill(990)}`) });
-      const filters = Array.from({ length: SERVICE_BODY }, () => 1);
+      const filters = Array.from({ length: SERVICE_BODY }, () => 1 as const);
       return {
         plain: () => createWatch(client, encodeWatch(key)),
         large: () => createWatch(client, large),
@@ -323,7 +327,7 @@ function varyJsonWatch(send: (request: HttpRequest) => Promise<unknown>) {
 
 /** Opens a range stream on a connection that never lets the node send. */
 async function stallRangeStream(client: HoldingClient, request: Uint8Array): Promise<void> {
-  const path = KV.RangeStream.path;
+  const path = getMethodPath(KV.method.rangeStream);
   const head = block([
     ":method",
     "POST",
@@ -351,7 +355,7 @@ const NODE_KINDS: readonly Kind[] = [
     name: "v3 watch over gRPC",
     keptBytesMax: 10 * KB,
     prepare(client) {
-      const filters = Array.from({ length: NODE_BYTES }, () => 1);
+      const filters = Array.from({ length: NODE_BYTES }, () => 1 as const);
       return {
         plain: () => createWatch(client, encodeWatch("key")),
         large: {
@@ -408,8 +412,9 @@ const NODE_KINDS: readonly Kind[] = [
     name: "lease keep-alive stream",
     keptBytesMax: 8 * KB,
     prepare(client) {
-      const request = Lease.LeaseKeepAlive.encodeRequest({ id: 1n });
-      const renew = (bytes: Uint8Array) => once(client.startCall(Lease.LeaseKeepAlive.path, bytes), "data");
+      const request = encodeMessage(Lease.method.leaseKeepAlive.input, { ID: 1n });
+      const renew = (bytes: Uint8Array) =>
+        once(client.startCall(getMethodPath(Lease.method.leaseKeepAlive), bytes), "data");
       return { plain: () => renew(request), padded: () => renew(padMessage(request, NODE_BYTES)) };
     },
   },
@@ -418,7 +423,15 @@ const NODE_KINDS: readonly Kind[] = [
     keptBytesMax: 8 * KB,
     prepare(client) {
       const watch = (service: string) =>
-        once(client.startCall(Health.Watch.path, Health.Watch.encodeRequest({ service })).end(), "data");
+        once(
+          client
+            .startCall(
+              getMethodPath(Health.method.watch),
+              encodeMessage(Health.method.watch.input, { service }),
+            )
+            .end(),
+          "data",
+        );
       return { plain: () => watch(""), large: () => watch(fill(NODE_BYTES)) };
     },
   },
@@ -428,8 +441,11 @@ const NODE_KINDS: readonly Kind[] = [
     async prepare(client) {
       const wait = await countWatchers(client);
       const lock = (name: string, padding: number): Promise<void> => {
-        const request = padMessage(Lock.Lock.encodeRequest({ name: Buffer.from(name), lease: 1n }), padding);
-        return wait(() => client.startCall(Lock.Lock.path, request).end());
+        const request = padMessage(
+          encodeMessage(Lock.method.lock.input, { name: Buffer.from(name), lease: 1n }),
+          padding,
+        );
+        return wait(() => client.startCall(getMethodPath(Lock.method.lock), request).end());
       };
       const json = { name: toBase64("plain"), lease: 1, padding: fill(NODE_BYTES) };
       const overGateway = { method: "POST", path: "/v3/lock/lock", body: JSON.stringify(json) };
@@ -455,8 +471,8 @@ const NODE_KINDS: readonly Kind[] = [
       const wait = await countWatchers(client);
       const campaign = (value: string, padding: number): Promise<void> => {
         const fields = { name: Buffer.from(`e${value.length}`), lease: 2n, value: Buffer.from(value) };
-        const request = padMessage(Election.Campaign.encodeRequest(newCampaignRequest(fields)), padding);
-        return wait(() => client.startCall(Election.Campaign.path, request).end());
+        const request = padMessage(encodeMessage(Election.method.campaign.input, fields), padding);
+        return wait(() => client.startCall(getMethodPath(Election.method.campaign), request).end());
       };
       await post(client, "/v3/lease/grant", { ID: 2, TTL: 1000 });
       for (const key of ["e0/0", `e${50 * KB}/0`]) await post(client, "/v3/kv/put", { key: toBase64(key) });
@@ -473,9 +489,12 @@ const NODE_KINDS: readonly Kind[] = [
     async prepare(client) {
       const wait = await countWatchers(client);
       const observe = (name: string, padding: number, responseBytes = 0): Promise<void> => {
-        const request = padMessage(Election.Observe.encodeRequest({ name: Buffer.from(name) }), padding);
+        const request = padMessage(
+          encodeMessage(Election.method.observe.input, { name: Buffer.from(name) }),
+          padding,
+        );
         return wait(async () => {
-          const stream = client.startCall(Election.Observe.path, request).end();
+          const stream = client.startCall(getMethodPath(Election.method.observe), request).end();
           let received = 0;
           stream.resume();
           // Unsent bytes would count as kept.
@@ -501,9 +520,10 @@ const NODE_KINDS: readonly Kind[] = [
     async prepare(client) {
       for (let n = 0; n < 20; n++)
         await post(client, "/v3/kv/put", { key: toBase64(`k${n}`), value: toBase64(fill(50 * KB)) });
-      const request = KV.RangeStream.encodeRequest(
-        newRangeRequest({ key: Buffer.from("k"), rangeEnd: Buffer.from("l") }),
-      );
+      const request = encodeMessage(KV.method.rangeStream.input, {
+        key: Buffer.from("k"),
+        rangeEnd: Buffer.from("l"),
+      });
       return {
         plain: () => stallRangeStream(client, request),
         padded: () => stallRangeStream(client, padMessage(request, 60 * KB)),
@@ -524,10 +544,11 @@ const NODE_KINDS: readonly Kind[] = [
           201,
         );
       const putV3 = async (n: number, paddingBytes: number): Promise<void> => {
-        const writer = new Writer();
-        writer.string(1, toHexId(n));
-        writer.string(2, toHexId(n));
-        const stream = client.startCall(KV.Put.path, padMessage(writer.finish(), paddingBytes)).end();
+        const key = Buffer.from(toHexId(n));
+        const request = encodeMessage(KV.method.put.input, { key, value: key });
+        const stream = client
+          .startCall(getMethodPath(KV.method.put), padMessage(request, paddingBytes))
+          .end();
         await once(stream, "data");
         client.countClosed();
       };

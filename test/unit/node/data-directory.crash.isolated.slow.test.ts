@@ -35,7 +35,6 @@ import {
   type V3State,
 } from "#test/unit/etcd/state/support/v3-model.ts";
 import { copyMember } from "#tools/ctl/commands/backup.ts";
-import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
@@ -62,7 +61,7 @@ beforeEach(() => {
 
 const random = new Random(SEED);
 const drawSome = (count: number): Request[] => drawWrites(random.below(2 ** 30), count);
-const compaction = (revision: number): Request => ({ compaction: { revision, physical: false } });
+const compaction = (revision: number): Request => ({ compaction: { revision: BigInt(revision) } });
 const readSnapshot = (bytes: Uint8Array): Promise<V3State> => readState(openV3(loadSnapshot(bytes)));
 
 /** Returns a running member with a random history, a snapshot, and a compaction that has only begun. */
@@ -70,10 +69,7 @@ async function startMember(): Promise<{ dataDir: string; snap: string; member: S
   const dataDir = createTemporaryFolder();
   const member = await StoredMember.found(dataDir);
   for (const name of ["kept", "deleted"])
-    await member.write(
-      { authUserAdd: newAuthUserAddRequest({ name, password: name }) },
-      { authRoleAdd: { name } },
-    );
+    await member.write({ authUserAdd: { name, password: name } }, { authRoleAdd: { name } });
   await member.write({ put: buildPut("deleted", "old") }, ...drawSome(15), {
     deleteRange: buildDelete("deleted"),
   });

@@ -1,5 +1,7 @@
 /** Many large reads on one connection: all are answered, and no faster than the client reads. */
+
 import { connect } from "node:http2";
+import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -15,20 +17,21 @@ import {
 import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
 import { type Serving, serve } from "#test/unit/wire/grpc/support/serving.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { waitTurns } from "./api/v3/support/calls.ts";
-import { RANGE } from "./api/v3/support/methods.ts";
 import { bytes, openApi } from "./api/v3/support/open.ts";
 
 const MB = 1_000_000;
-const ALL = rpc.newRangeRequest({ key: bytes("k"), rangeEnd: bytes("l") });
-const ONE = rpc.newRangeRequest({ key: bytes("k0") });
+const ALL = create(rpc.RangeRequestSchema, { key: bytes("k"), rangeEnd: bytes("l") });
+const ONE = create(rpc.RangeRequestSchema, { key: bytes("k0") });
 
 /** Serves keys of 1 MB each. `builtBytes` is the size of all responses so far. */
 async function serveKeys(count: number): Promise<Serving & { builtBytes: () => number }> {
   const { api, node } = openApi();
   for (let at = 0; at < count; at++)
-    node.machine.kv.put(rpc.newPutRequest({ key: bytes(`k${at}`), value: new Uint8Array(MB) }));
+    node.machine.kv.put(create(rpc.PutRequestSchema, { key: bytes(`k${at}`), value: new Uint8Array(MB) }));
   let built = 0;
   const metrics = { started() {}, received() {}, handled() {}, sent: (size: number) => void (built += size) };
   const budget = new MemoryBudget(KEYSPACE_LIMITS, silentLogger);
@@ -44,10 +47,10 @@ test("ten reads of 50 MB at once all succeed", async () => {
   const read = async (): Promise<number> => {
     const stream = session.request({
       ":method": "POST",
-      ":path": RANGE.path,
+      ":path": getMethodPath(rpc.KV.method.range),
       "content-type": "application/grpc",
     });
-    stream.end(message(rpc.encodeRangeRequest(ALL)));
+    stream.end(message(encodeMessage(rpc.RangeRequestSchema, ALL)));
     let size = 0;
     for await (const chunk of stream) size += (chunk as Buffer).length;
     return Math.floor(size / MB);
@@ -56,21 +59,21 @@ test("ten reads of 50 MB at once all succeed", async () => {
 });
 
 test.each([
-  ["single keys", "KV/Range", rpc.encodeRangeRequest(ONE), 50, 1],
-  ["long ranges", "KV/Range", rpc.encodeRangeRequest(ALL), 20, 3],
+  ["single keys", "KV/Range", encodeMessage(rpc.RangeRequestSchema, ONE), 50, 1],
+  ["long ranges", "KV/Range", encodeMessage(rpc.RangeRequestSchema, ALL), 20, 3],
   [
     "transactions",
     "KV/Txn",
-    rpc.encodeTxnRequest(rpc.newTxnRequest({ success: [rpc.newRequestOp({ requestRange: ONE })] })),
+    encodeMessage(rpc.TxnRequestSchema, { success: [{ request: { case: "requestRange", value: ONE } }] }),
     50,
     1,
   ],
   [
     "watches",
     "Watch/Watch",
-    rpc.encodeWatchRequest(
-      rpc.newWatchRequest({ createRequest: rpc.newWatchCreateRequest({ key: ONE.key, startRevision: 1 }) }),
-    ),
+    encodeMessage(rpc.WatchRequestSchema, {
+      requestUnion: { case: "createRequest", value: { key: ONE.key, startRevision: 1n } },
+    }),
     50,
     1,
   ],
@@ -92,20 +95,23 @@ const open = (id: number, method: string): Buffer =>
 /** Connects a client that leaves `count` responses of 17 MB unread. */
 async function leaveUnread(count: number): Promise<RawClient> {
   const client = await RawClient.connect((await serveKeys(17)).port);
-  client.send(windowUpdate(0, MB), encodeGrpcCalls(count, "KV/Range", rpc.encodeRangeRequest(ALL)));
+  client.send(
+    windowUpdate(0, MB),
+    encodeGrpcCalls(count, "KV/Range", encodeMessage(rpc.RangeRequestSchema, ALL)),
+  );
   await expect.poll(() => client.listFrames("headers").length).toBe(count);
   return client;
 }
 
 test("one large response does not delay the other calls of its connection", async () => {
   const client = await leaveUnread(1);
-  client.send(open(9, "KV/Put"), data(9, message(rpc.encodePutRequest(rpc.newPutRequest({ key: ONE.key })))));
+  client.send(open(9, "KV/Put"), data(9, message(encodeMessage(rpc.PutRequestSchema, { key: ONE.key }))));
   expect(await client.waitForTrailers(9)).toMatchObject({ "grpc-status": "0" });
 });
 
 test("keep-alives are answered beside several large responses", async () => {
   const client = await leaveUnread(2);
-  const renewal = message(rpc.encodeLeaseKeepAliveRequest({ id: 1n }));
+  const renewal = message(encodeMessage(rpc.LeaseKeepAliveRequestSchema, { ID: 1n }));
   client.send(open(9, "Lease/LeaseKeepAlive"), data(9, Buffer.concat([renewal, renewal])));
   expect(await client.waitForTrailers(9)).toMatchObject({ "grpc-status": "0" });
 });

@@ -14,7 +14,7 @@ import { MsgAppDecoder } from "#node/peer/streams/msgapp-stream.ts";
 import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
 import type { Message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { DowngradeAction } from "#wire/proto/gen/rpc.ts";
+import { DowngradeRequest_DowngradeAction } from "#wire/proto/gen/rpc_pb.ts";
 import { failIfBootstrapped, Lab, type MemberSlot, waitUntil, write } from "./member/running.ts";
 
 let lab: Lab;
@@ -72,8 +72,8 @@ describe.for([
 
     await node.v2.removeMember(learnerId);
     const { downgrades } = node.v3;
-    expect(await downgrades.downgrade(DowngradeAction.cancel, "")).toBe(version.slice(0, 3));
-    await downgrades.downgrade(DowngradeAction.enable, previous);
+    expect(await downgrades.downgrade(DowngradeRequest_DowngradeAction.CANCEL, "")).toBe(version.slice(0, 3));
+    await downgrades.downgrade(DowngradeRequest_DowngradeAction.ENABLE, previous);
     await expect.poll(() => fetchText("/downgrade/enabled")).toBe("false");
     await node.stop();
     const older = await lab.start(place, failIfBootstrapped, [`--cluster-version=${previous}`]);

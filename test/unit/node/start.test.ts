@@ -14,7 +14,7 @@ import { type MemberRequest, requestMember } from "#wire/client/http-client.ts";
 import { readCertificates, revoke } from "#wire/pki/authority.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
-import { Auth, Cluster, KV, Lease, newAuthUserAddRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { Auth, Cluster, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 import { createTestAuthority, listTlsFlags } from "./authority.ts";
 import { LONG_ELECTION_TIMEOUT } from "./member/running.ts";
 
@@ -61,7 +61,7 @@ function openClient(url: string, options: Partial<GrpcClientOptions> = {}): Grpc
 }
 
 const put = (client: GrpcClient, valueBytes = 1) =>
-  client.call(KV.Put, newPutRequest({ key: Buffer.from("k"), value: new Uint8Array(valueBytes) }), {});
+  client.call(KV.method.put, { key: Buffer.from("k"), value: new Uint8Array(valueBytes) }, {});
 
 const putJson = (url: string, valueBytes = 1) =>
   send(url, "/v3/kv/put", {
@@ -73,9 +73,9 @@ const submitKeyForm = (url: string, origin = url) =>
   send(url, "/ui/keys", { method: "POST", headers: { origin }, body: "key=form&revision=0&value=1" });
 
 async function enableAuth(client: GrpcClient): Promise<void> {
-  await client.call(Auth.UserAdd, newAuthUserAddRequest(ROOT), {});
-  await client.call(Auth.UserGrantRole, { user: "root", role: "root" }, {});
-  await client.call(Auth.AuthEnable, {}, {});
+  await client.call(Auth.method.userAdd, ROOT, {});
+  await client.call(Auth.method.userGrantRole, { user: "root", role: "root" }, {});
+  await client.call(Auth.method.authEnable, {}, {});
 }
 
 test("by default, a member serves the gateway and read-only pages, but not the v2 API", async () => {
@@ -121,7 +121,8 @@ test("a member enforces the limits that its flags set", async () => {
     "--election-timeout=3000",
   ]);
   const client = openClient(url);
-  const putAll = (...keys: string[]) => client.call(KV.Txn, buildTxn(keys.map((key) => putOp(key, "v"))), {});
+  const putAll = (...keys: string[]) =>
+    client.call(KV.method.txn, buildTxn(keys.map((key) => putOp(key, "v"))), {});
   await putAll("a", "b");
   await expect(putAll("a", "b", "c")).rejects.toThrow("too many operations");
 
@@ -132,7 +133,7 @@ test("a member enforces the limits that its flags set", async () => {
   expect((await putJson(url, 526_000)).body).toContain(messageLimit);
 
   // A lease lasts for at least one and a half election timeouts.
-  expect(await client.call(Lease.LeaseGrant, { id: 1n, ttl: 1 }, {})).toMatchObject({ ttl: 5 });
+  expect(await client.call(Lease.method.leaseGrant, { ID: 1n, TTL: 1n }, {})).toMatchObject({ TTL: 5n });
   await expect(put(client, 500_000)).rejects.toThrow("database space exceeded");
 
   const session = connect(url);
@@ -144,7 +145,7 @@ test("an auth token expires when it has not been used for --auth-token-ttl", asy
   const { url } = await start(["--auth-token-ttl=1000"]);
   const anonymous = openClient(url);
   await enableAuth(anonymous);
-  const { token } = await anonymous.call(Auth.Authenticate, ROOT, {});
+  const { token } = await anonymous.call(Auth.method.authenticate, ROOT, {});
   const now = performance.now.bind(performance);
   const clock = vi.spyOn(performance, "now");
   onTestFinished(() => clock.mockRestore());
@@ -222,8 +223,8 @@ test("a member uses its peer certificate to join, to forward lease requests and 
   const first = await reserveUrl("https");
   const second = await reserveUrl("https");
   const leader = openClient((await start(flags, { peer: first })).url);
-  await leader.call(Lease.LeaseGrant, { id: 7n, ttl: 600 }, {});
-  await leader.call(Cluster.MemberAdd, { peerUrls: [second], isLearner: false }, {});
+  await leader.call(Lease.method.leaseGrant, { ID: 7n, TTL: 600n }, {});
+  await leader.call(Cluster.method.memberAdd, { peerURLs: [second], isLearner: false }, {});
   const joining = [
     "--name=b",
     "--initial-cluster-state=existing",

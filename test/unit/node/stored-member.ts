@@ -32,11 +32,8 @@ import {
   V3Model,
   type V3State,
 } from "#test/unit/etcd/state/support/v3-model.ts";
-import {
-  decodeInternalRaftRequest,
-  encodeInternalRaftRequest,
-  newInternalRaftRequest,
-} from "#wire/proto/gen/raft-internal.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 
 export const CLUSTER = foundCluster(new Map([["default", ["http://localhost:2380"]]]), "crashes");
 const MEMBER_ID = must(CLUSTER.members[0], () => "the cluster has no member").id;
@@ -72,7 +69,11 @@ export async function openMember(dataDir: string, ...flags: string[]): Promise<M
   });
   for (const { index, type, data: bytes } of data.stored.entries) {
     if (index <= data.v3.backend.consistentIndex) continue;
-    applyEntry(data.v3, type === EntryType.normal ? decodeInternalRaftRequest(bytes) : {}, index);
+    applyEntry(
+      data.v3,
+      type === EntryType.normal ? decodeMessage(InternalRaftRequestSchema, bytes) : {},
+      index,
+    );
   }
   return data;
 }
@@ -144,7 +145,7 @@ export class StoredMember {
   /** Logs and applies each request. The database is not committed. */
   async write(...requests: readonly Request[]): Promise<void> {
     for (const request of requests) {
-      const data = encodeInternalRaftRequest(newInternalRaftRequest(request));
+      const data = encodeMessage(InternalRaftRequestSchema, request);
       this.#index += 1;
       this.model.apply(request);
       await this.#store(undefined, [{ index: this.#index, term: TERM, type: EntryType.normal, data }]);

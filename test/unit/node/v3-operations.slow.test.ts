@@ -1,4 +1,6 @@
 /** The v3 operations of whole members, with real files and sockets. */
+
+import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
 import type { BackendView } from "#etcd/storage/backend.ts";
@@ -9,13 +11,19 @@ import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Engine } from "#node/member/engine.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { RangeResult } from "#wire/proto/gen/results_pb.ts";
 import {
-  DowngradeAction,
-  newAuthUserAddRequest,
-  newPutRequest,
-  newRangeRequest,
-  type RangeResponse,
-} from "#wire/proto/gen/rpc.ts";
+  AuthDisableRequestSchema,
+  AuthEnableRequestSchema,
+  AuthUserAddRequestSchema,
+  AuthUserGrantRoleRequestSchema,
+  CompactionRequestSchema,
+  DowngradeRequest_DowngradeAction,
+  LeaseGrantRequestSchema,
+  PutRequestSchema,
+  RangeRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import {
   failIfBootstrapped,
@@ -61,13 +69,13 @@ async function startThreeMembers(flags: readonly string[] = []): Promise<Three> 
 }
 
 async function put({ v3 }: RunningNode, key: string, value: string, lease = 0n): Promise<number> {
-  const request = newPutRequest({ key: encodeLatin1(key), value: encodeLatin1(value), lease });
+  const request = create(PutRequestSchema, { key: encodeLatin1(key), value: encodeLatin1(value), lease });
   const { header } = await v3.node.propose("put", request);
-  return header?.revision ?? 0;
+  return toNumber(header?.revision ?? 0n);
 }
 
-const range = ({ v3 }: RunningNode, key: string): RangeResponse =>
-  v3.node.machine.kv.range(newRangeRequest({ key: encodeLatin1(key) }));
+const range = ({ v3 }: RunningNode, key: string): RangeResult =>
+  v3.node.machine.kv.range(create(RangeRequestSchema, { key: encodeLatin1(key) }));
 
 describe("one member", () => {
   test("syncs on the main thread for a lone writer, but not while a client reads or holds a lease", async () => {
@@ -86,7 +94,7 @@ describe("one member", () => {
     expect(await isBlockingWith(() => range(node, "k"))).toBe(false);
     expect(await isBlockingWith(() => node.v2.store.get("/", false, false, 0n))).toBe(false);
     expect(await isBlockingWith(() => node.v2.store.get("/2/enabled", false, false, 0n))).toBe(true);
-    await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 100 });
+    await node.v3.node.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: 7n, TTL: 100n }));
     expect(await isBlockingWith(() => undefined)).toBe(false);
   });
 
@@ -95,7 +103,7 @@ describe("one member", () => {
     const node = await lab.start(place, newCluster([place]));
     await node.ready;
     for (let at = 0; at < 20; at += 1) await put(node, `k${at % 3}`, `v${at}`);
-    await node.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await node.v3.node.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: 7n, TTL: 60n }));
     await put(node, "leased", "v", 7n);
     const { revision } = node.v3.node.machine.kv;
     const { hash } = await node.v3.database.hashKv(0);
@@ -139,7 +147,10 @@ describe("one member", () => {
     const node = await startOneMember();
     for (let at = 0; at < 50; at += 1) await put(node, "k", `v${at}`);
     const before = [...node.v3.node.machine.backend.revisions(0)].length;
-    await node.v3.node.propose("compaction", { revision: 40, physical: true });
+    await node.v3.node.propose(
+      "compaction",
+      create(CompactionRequestSchema, { revision: 40n, physical: true }),
+    );
     await node.v3.database.waitCompacted(40);
     expect(node.v3.node.machine.kv.finishedCompactRevision).toBe(40);
     expect([...node.v3.node.machine.backend.revisions(0)].length).toBe(before - 38);
@@ -158,7 +169,8 @@ describe("one member", () => {
       hashStartsMs.push(performance.now());
       return { hashKv: () => hash.promise, close() {} } as unknown as BackendView;
     });
-    for (const revision of [2, 3]) await node.v3.node.propose("compaction", { revision, physical: false });
+    for (const revision of [2n, 3n])
+      await node.v3.node.propose("compaction", create(CompactionRequestSchema, { revision }));
     hash.resolve(7);
     const [firstMs = Number.NaN, secondMs = Number.NaN] = hashStartsMs;
     expect(secondMs - firstMs).toBeGreaterThan(450);
@@ -207,7 +219,10 @@ describe("one member", () => {
   test("accepts writes during defragmentation", async () => {
     const node = await startOneMember();
     for (let at = 0; at < 200; at += 1) await put(node, "k", "v".repeat(1_000));
-    await node.v3.node.propose("compaction", { revision: 200, physical: true });
+    await node.v3.node.propose(
+      "compaction",
+      create(CompactionRequestSchema, { revision: 200n, physical: true }),
+    );
     await node.v3.database.waitCompacted(200);
     await node.v3.node.machine.backend.makeDurable();
     const dbSize = node.v3.node.machine.backend.size;
@@ -215,7 +230,7 @@ describe("one member", () => {
     await put(node, "meanwhile", "v");
     await done;
     expect(node.v3.node.machine.backend.size).toBeLessThan(dbSize);
-    expect(range(node, "meanwhile").count).toBe(1);
+    expect(range(node, "meanwhile").count).toBe(1n);
   });
 
   test("rejects an oversized request, and requests after it has stopped", async () => {
@@ -230,14 +245,20 @@ describe("one member", () => {
     const node = await startOneMember();
     const { v3, v2 } = node;
     const root = { username: "root", authRevision: 0 };
-    await v3.node.propose("authUserAdd", newAuthUserAddRequest({ name: "root", password: "secret" }));
-    await v3.node.propose("authUserGrantRole", { user: "root", role: "root" });
-    await v3.node.propose("authEnable", {});
+    await v3.node.propose(
+      "authUserAdd",
+      create(AuthUserAddRequestSchema, { name: "root", password: "secret" }),
+    );
+    await v3.node.propose(
+      "authUserGrantRole",
+      create(AuthUserGrantRoleRequestSchema, { user: "root", role: "root" }),
+    );
+    await v3.node.propose("authEnable", create(AuthEnableRequestSchema));
     const rejection = "auth: user name is empty";
     await expect(v2.addMember(["http://127.0.0.1:1"], false)).rejects.toThrow(rejection);
     await expect(v2.updateMember(v2.memberId, ["http://127.0.0.1:1"])).rejects.toThrow(rejection);
     await expect(v2.removeMember(v2.memberId)).rejects.toThrow(rejection);
-    await v3.node.propose("authDisable", {}, root);
+    await v3.node.propose("authDisable", create(AuthDisableRequestSchema), root);
     await v2.addMember(["http://127.0.0.1:1"], false);
     expect(v2.members).toHaveLength(2);
   });
@@ -246,7 +267,7 @@ describe("one member", () => {
     const node = await startOneMember(["--experimental-downgrade-check-time=0"]);
     const { v3 } = node;
     await waitUntil(() => v3.node.clusterVersion === "3.5.0");
-    const { validate, enable, cancel } = DowngradeAction;
+    const { VALIDATE: validate, ENABLE: enable, CANCEL: cancel } = DowngradeRequest_DowngradeAction;
     await expect(v3.downgrades.downgrade(validate, "x")).rejects.toBe(RPC_ERRORS.wrongDowngradeVersionFormat);
     await expect(v3.downgrades.downgrade(validate, "3.3.0")).rejects.toBe(
       RPC_ERRORS.invalidDowngradeTargetVersion,
@@ -282,7 +303,7 @@ describe("three members", () => {
     const { leader, followers, getPlace } = await startThreeMembers();
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
-    await follower.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await follower.v3.node.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: 7n, TTL: 60n }));
     await put(follower, "leased", "v", 7n);
     // A leader with a slow disk applies entries later than its followers.
     await leader.v3.node.linearize();
@@ -316,7 +337,7 @@ describe("three members", () => {
     await leader.v3.leadership.transferLeadership(next.v3.node.memberId, AbortSignal.timeout(7_000));
     expect(next.v3.node.isLeader).toBe(true);
     // Leases keep working under the new leader.
-    await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await leader.v3.node.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: 7n, TTL: 60n }));
     expect(await leader.v3.leases.leaseKeepAlive(7n)).toBe(60);
   });
 
@@ -357,7 +378,7 @@ describe("three members", () => {
     const [follower] = followers;
     if (follower === undefined) throw new Error("no follower");
     await follower.stop();
-    await leader.v3.node.propose("leaseGrant", { id: 7n, ttl: 60 });
+    await leader.v3.node.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: 7n, TTL: 60n }));
     for (let at = 0; at < 60; at += 1) await put(leader, `k${at % 9}`, `v${at}`, 7n);
     const again = await lab.start(getPlace(follower), failIfBootstrapped, flags);
     await again.ready;

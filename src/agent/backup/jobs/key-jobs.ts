@@ -1,5 +1,7 @@
 /** The jobs that compare a backup's keys with the running cluster, and write them back with ordinary transactions. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
 import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
 import { type KeyState, type KeySummary, listWrittenStates } from "#agent/rules/backups/restored-keys.ts";
@@ -9,9 +11,9 @@ import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
-import { decoded } from "#wire/proto/wire.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { type KeyRow, KeyTable } from "./key-table.ts";
 
 export interface MemberJobInput {
@@ -20,6 +22,8 @@ export interface MemberJobInput {
   readonly member: MemberIds;
   readonly tableFile: string;
 }
+
+type Operation = MessageInitShape<typeof rpc.RequestOpSchema>;
 
 /**
  * The limits of one transaction. By default, etcd accepts 128 operations and 1.5 MiB, but the cluster's other clients
@@ -36,7 +40,7 @@ const RETRY = { pauseMs: 500, limitMs: 30_000 };
 export function compareKeys(input: MemberJobInput): Promise<KeySummary> {
   return processKeys(input, ["unread"], toRead, (row, response) => {
     const current = getPair(response);
-    return { state: compareKey(row, current), seenRevision: current?.modRevision ?? 0 };
+    return { state: compareKey(row, current), seenRevision: toNumber(current?.modRevision ?? 0n) };
   });
 }
 
@@ -48,40 +52,45 @@ function compareKey({ value }: KeyRow, current: KeyValue | undefined): KeyState 
 
 /** Writes some more keys, each only if it is still as the comparison has found it. @throws EnvironmentError not_restored */
 export function writeKeys(input: MemberJobInput & { readonly overwrites: boolean }): Promise<KeySummary> {
-  return processKeys(input, listWrittenStates(input.overwrites), toWrite, (row, { responseTxn }) => {
+  return processKeys(input, listWrittenStates(input.overwrites), toWrite, (row, { response }) => {
+    const txn = response.case === "responseTxn" ? response.value : undefined;
     // If the response to a transaction is lost, its repetition finds the key changed, but with the right value.
-    const isRestored =
-      responseTxn?.succeeded || compareKey(row, getPair(responseTxn?.responses[0])) === "equal";
+    const isRestored = txn?.succeeded || compareKey(row, getPair(txn?.responses[0])) === "equal";
     return { state: isRestored ? "restored" : "conflict", seenRevision: row.seenRevision };
   });
 }
 
-function toRead({ key }: KeyRow): rpc.RequestOp {
-  return rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ key }) });
+function toRead({ key }: KeyRow): Operation {
+  return { request: { case: "requestRange", value: { key } } };
 }
 
 /** Each key gets a nested transaction, so that one conflict does not fail the whole batch. */
-function toWrite(row: KeyRow): rpc.RequestOp {
-  const { key, value, seenRevision: modRevision } = row;
-  const isUnchanged = rpc.newCompare({
+function toWrite(row: KeyRow): Operation {
+  const { key, value, seenRevision } = row;
+  const isUnchanged = {
     key,
-    target: rpc.CompareTarget.mod,
-    result: rpc.CompareResult.equal,
-    modRevision,
-  });
-  const put = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key, value }) });
-  return rpc.newRequestOp({ requestTxn: { compare: [isUnchanged], success: [put], failure: [toRead(row)] } });
+    target: rpc.Compare_CompareTarget.MOD,
+    result: rpc.Compare_CompareResult.EQUAL,
+    targetUnion: { case: "modRevision", value: BigInt(seenRevision) },
+  } as const;
+  const put: Operation = { request: { case: "requestPut", value: { key, value } } };
+  return {
+    request: {
+      case: "requestTxn",
+      value: { compare: [isUnchanged], success: [put], failure: [toRead(row)] },
+    },
+  };
 }
 
-function getPair(response: rpc.ResponseOp | undefined): KeyValue | undefined {
-  return decoded(response?.responseRange?.kvs[0]);
+function getPair(result: rpc.ResponseOp | undefined): KeyValue | undefined {
+  return result?.response.case === "responseRange" ? result.response.value.kvs[0] : undefined;
 }
 
 /** Sends one operation for each key with one of these states, a batch at a time, and records the key's next state. */
 async function processKeys(
   input: MemberJobInput,
   states: readonly KeyState[],
-  toOperation: (row: KeyRow) => rpc.RequestOp,
+  toOperation: (row: KeyRow) => Operation,
   judge: (row: KeyRow, response: rpc.ResponseOp) => Pick<KeyRow, "state" | "seenRevision">,
 ): Promise<KeySummary> {
   const table = new KeyTable(input.tableFile);
@@ -114,7 +123,7 @@ async function processKeys(
  */
 async function sendInParts(
   member: RetryingMember,
-  operations: readonly rpc.RequestOp[],
+  operations: readonly Operation[],
 ): Promise<readonly (rpc.ResponseOp | undefined)[]> {
   const responses = await member.send(operations);
   if (responses !== undefined || operations.length === 1) return responses ?? [undefined];
@@ -134,13 +143,13 @@ class RetryingMember {
   }
 
   /** Returns one response for each operation, or undefined if the transaction is too large. */
-  async send(operations: readonly rpc.RequestOp[]): Promise<readonly rpc.ResponseOp[] | undefined> {
-    const request = { compare: [], success: [...operations], failure: [] };
+  async send(operations: readonly Operation[]): Promise<readonly rpc.ResponseOp[] | undefined> {
+    const request = { success: [...operations] };
     for (const untilMs = performance.now() + RETRY.limitMs; ; await sleep(RETRY.pauseMs)) {
       try {
         this.#connection ??= await this.#connect();
         const { responses } = await this.#connection.call(
-          rpc.KV.Txn,
+          rpc.KV.method.txn,
           request,
           performance.now() + CALL_TIMEOUT_MS,
         );

@@ -1,4 +1,5 @@
 /** The jobs that fetch a moment from the backups in order to look at its keys. They change nothing in the cluster. */
+
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -14,7 +15,8 @@ import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import type { BackupStoreAccess } from "../backup-store.ts";
 import { findLeasedKeys } from "../pieces/apply-pieces.ts";
 import { fetchBackup } from "./backup-jobs.ts";
@@ -54,7 +56,7 @@ export function fetchKeys(
       // The bucket has each key's revisions in order, so its last one remains in the table.
       table.inTransaction(() => {
         for (const item of snapshot.items("key")) {
-          const { key, value, lease } = decodeKeyValue(item.value);
+          const { key, value, lease } = decodeMessage(KeyValueSchema, item.value);
           const name = decodeLatin1(key);
           if (!name.startsWith(prefix)) continue;
           if (name.startsWith(KUBERNETES_PREFIX)) throw createKubernetesError(input.prefix);

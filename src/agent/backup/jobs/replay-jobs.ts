@@ -1,4 +1,5 @@
 /** The jobs that replay a stopped member's log: to back it up before a restore, and to build a new cluster from it. */
+
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import type { BuildOptions } from "#agent/machine.ts";
@@ -14,7 +15,8 @@ import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
 
@@ -111,6 +113,6 @@ async function stageCluster(
 }
 
 function isObsolete(stored: Uint8Array): boolean {
-  const { key } = decodeKeyValue(stored);
+  const { key } = decodeMessage(KeyValueSchema, stored);
   return OBSOLETE_KEYS.some((each) => compareBytes(each, key) === 0);
 }

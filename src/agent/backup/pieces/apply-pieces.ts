@@ -14,14 +14,15 @@ import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
-import { decodeKeyValue, EventType, encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
-import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import type { NamedBackup } from "../backup-store.ts";
 import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";
 
 /** For a lease that had already ended when the agent asked for its TTL, or when a rewound backup was taken. */
-const UNKNOWN_TTL_SECONDS = 60;
+const UNKNOWN_TTL_SECONDS = 60n;
 
 export interface PieceApplication {
   readonly backup: NamedBackup;
@@ -87,7 +88,7 @@ class SpooledPieces {
     for (const { type, revision, body } of readRecords(piece)) {
       if (type !== "lease") continue;
       const items = revision === GUESSED ? this.guesses : this.leases;
-      items.set(decodeLease(body).id, Uint8Array.from(body));
+      items.set(decodeMessage(LeaseSchema, body).ID, Uint8Array.from(body));
     }
   }
 
@@ -98,12 +99,12 @@ class SpooledPieces {
       // A response has whole revisions, but may repeat earlier ones.
       const repeatedUpTo = revision;
       let sub = 0;
-      for (const { type, kv } of readEvents(response)) {
-        if (kv.modRevision <= repeatedUpTo) continue;
-        if (kv.modRevision > this.#lastRevision) return;
-        sub = kv.modRevision === revision ? sub + 1 : 0;
-        revision = kv.modRevision;
-        yield { type, kv, sub };
+      for (const event of readEvents(response)) {
+        if (event.revision <= repeatedUpTo) continue;
+        if (event.revision > this.#lastRevision) return;
+        sub = event.revision === revision ? sub + 1 : 0;
+        revision = event.revision;
+        yield { ...event, sub };
       }
     }
   }
@@ -157,28 +158,29 @@ function rewind(database: BboltDatabase, revision: number): History {
 export function findLeasedKeys(revisions: Iterable<BboltItem>): ReadonlyMap<string, LastPut> {
   const leased = new Map<string, LastPut>();
   for (const { value } of revisions) {
-    const { key, modRevision, lease } = decodeKeyValue(value);
+    const { key, modRevision, lease } = decodeMessage(KeyValueSchema, value);
     if (lease === 0n) leased.delete(decodeLatin1(key));
-    else leased.set(decodeLatin1(key), { revision: modRevision, lease });
+    else leased.set(decodeLatin1(key), { revision: toNumber(modRevision), lease });
   }
   return leased;
 }
 
 function append(database: BboltDatabase, pieces: SpooledPieces, keepsHistory: boolean): History {
   const changed = new Map<string, LastPut>();
-  for (const { type, kv } of pieces.events()) {
-    const last = type === EventType.delete ? DELETED : { revision: kv.modRevision, lease: kv.lease };
+  for (const { type, kv, revision } of pieces.events()) {
+    const last = type === Event_EventType.DELETE ? DELETED : { revision, lease: kv.lease };
     changed.set(decodeLatin1(kv.key), last);
   }
   // Drop the backup's revisions of a changed key as well, because etcd counts a key's version from its oldest revision.
   function* listRevisions(): Generator<BboltItem> {
     for (const item of database.items("key"))
-      if (keepsHistory || !changed.has(decodeLatin1(decodeKeyValue(item.value).key))) yield item;
-    for (const { type, kv, sub } of pieces.events()) {
-      if (!keepsHistory && changed.get(decodeLatin1(kv.key))?.revision !== kv.modRevision) continue;
-      const isDeletion = type === EventType.delete;
-      const value = encodeKeyValue(isDeletion ? newKeyValue({ key: kv.key }) : kv);
-      yield { key: encodeRevisionKey(kv.modRevision, sub, isDeletion), value };
+      if (keepsHistory || !changed.has(decodeLatin1(decodeMessage(KeyValueSchema, item.value).key)))
+        yield item;
+    for (const { type, kv, revision, sub } of pieces.events()) {
+      if (!keepsHistory && changed.get(decodeLatin1(kv.key))?.revision !== revision) continue;
+      const isDeletion = type === Event_EventType.DELETE;
+      const value = encodeMessage(KeyValueSchema, isDeletion ? { key: kv.key } : kv);
+      yield { key: encodeRevisionKey(revision, sub, isDeletion), value };
     }
   }
   return { listRevisions, changed };
@@ -203,7 +205,9 @@ function listLeases(
   pieces: SpooledPieces,
   puts: Iterable<LastPut>,
 ): AppliedLeases & { readonly items: readonly BboltItem[] } {
-  const leases = new Map(Array.from(database.items("lease"), ({ value }) => [decodeLease(value).id, value]));
+  const leases = new Map(
+    Array.from(database.items("lease"), ({ value }) => [decodeMessage(LeaseSchema, value).ID, value]),
+  );
   let guessedLeases = 0;
   for (const { lease: id } of puts) {
     if (id === 0n) continue;
@@ -211,7 +215,7 @@ function listLeases(
     if (known === undefined) guessedLeases += 1;
     leases.set(
       id,
-      known ?? pieces.guesses.get(id) ?? encodeLease(newLease({ id, ttl: UNKNOWN_TTL_SECONDS })),
+      known ?? pieces.guesses.get(id) ?? encodeMessage(LeaseSchema, { ID: id, TTL: UNKNOWN_TTL_SECONDS }),
     );
   }
   const items = Array.from(leases, ([id, value]) => {

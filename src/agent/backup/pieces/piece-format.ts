@@ -2,8 +2,9 @@
 
 import type { ChainId, PieceInfo } from "#agent/rules/backups/pieces.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { EVENT, type Event, type KeyValue, readEvent } from "#wire/proto/gen/kv.ts";
-import { encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { type Event, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import { Reader } from "#wire/proto/wire.ts";
 import { abbreviateToken } from "#wire/signed/messages.ts";
 import { type BackupKeys, formatTimestamp, isSameName, parseTimestamp, signName } from "../backup-format.ts";
@@ -80,7 +81,7 @@ const GUESSED_TTL_SECONDS = 3600;
 
 /** @param ttl In seconds, or undefined if the lookup has failed. */
 export function encodeLeaseRecord(id: bigint, ttl: number | undefined): readonly Uint8Array[] {
-  const body = encodeLease(newLease({ id, ttl: ttl ?? GUESSED_TTL_SECONDS }));
+  const body = encodeMessage(LeaseSchema, { ID: id, TTL: BigInt(ttl ?? GUESSED_TTL_SECONDS) });
   return encodeRecord({ type: "lease", since: 0, time: 0, revision: ttl === undefined ? GUESSED : 0, body });
 }
 
@@ -108,6 +109,8 @@ const EVENTS_FIELD = 11;
 
 export interface WatchEvent extends Pick<Event, "type"> {
   readonly kv: KeyValue;
+  /** The mod revision of `kv`. */
+  readonly revision: number;
 }
 
 /**
@@ -122,8 +125,8 @@ export function* readEvents(response: Uint8Array): Generator<WatchEvent> {
       reader.skip();
       continue;
     }
-    const { type, kv } = readEvent(reader.message("Event"), EVENT);
-    if (kv === undefined || !("key" in kv)) throw reader.createError("an event has no key");
-    yield { type, kv };
+    const { type, kv } = decodeMessage(EventSchema, reader.bytes());
+    if (kv === undefined) throw reader.createError("an event has no key");
+    yield { type, kv, revision: toNumber(kv.modRevision) };
   }
 }

@@ -9,14 +9,8 @@ import { getErrorMessage, isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import {
-  decodeWatchResponse,
-  Lease,
-  Maintenance,
-  newWatchCreateRequest,
-  newWatchRequest,
-  Watch,
-} from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { Lease, Maintenance, Watch, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readClusterHead } from "../save-snapshot.ts";
 import { encodeLeaseRecord, encodeRecord, readEvents } from "./piece-format.ts";
@@ -47,8 +41,6 @@ const LOOKUP_WAIT_MS = { normal: 10_000, ended: 500 };
 /** A stopping member still acknowledges writes while it hands over the leadership, so the watch waits for a quiet moment. */
 const DRAIN_MS = { quiet: 300, max: 1500 };
 
-/** Leaves the responses encoded, because that is how they are stored. */
-const RAW_WATCH = { ...Watch.Watch, decodeResponse: (bytes: Uint8Array) => bytes };
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 export interface RecorderIo {
@@ -152,12 +144,13 @@ export class ChainRecorder {
   async #watch(member: MemberConnection): Promise<void> {
     // A stream does not log in by itself, so make an ordinary call first.
     await readClusterHead(member);
-    const stream = await member.stream(RAW_WATCH, new AbortController().signal);
+    const stream = await member.stream(Watch.method.watch, new AbortController().signal);
     // Start at a revision that we already have. Older releases of etcd accept a watch at the compacted revision, and
     // then silently leave out its deletions.
-    const createRequest = newWatchCreateRequest({ ...ALL_KEYS, startRevision: this.#received.revision });
-    stream.write(newWatchRequest({ createRequest }));
-    for await (const response of stream) {
+    const value = { ...ALL_KEYS, startRevision: BigInt(this.#received.revision) };
+    stream.write({ requestUnion: { case: "createRequest", value } });
+    // The responses stay encoded, because that is how they are stored.
+    for await (const response of stream.readEncoded()) {
       if (this.#end !== undefined) return;
       this.#receive(response);
     }
@@ -169,12 +162,12 @@ export class ChainRecorder {
     if (this.#open.bytes > PIECE_BYTES.max)
       throw createEndError("the cluster changes faster than the destination stores the pieces");
     let revision: number | undefined;
-    for (const { kv } of readEvents(response)) {
+    for (const { kv, revision: next } of readEvents(response)) {
       revision ??= before;
-      if (kv.modRevision <= before) continue;
-      if (kv.modRevision !== revision && kv.modRevision !== revision + 1)
-        throw createEndError(`the member has sent revision ${kv.modRevision} after ${revision}`);
-      revision = kv.modRevision;
+      if (next <= before) continue;
+      if (next !== revision && next !== revision + 1)
+        throw createEndError(`the member has sent revision ${next} after ${revision}`);
+      revision = next;
       if (kv.lease !== 0n) this.#lookUpLease(kv.lease);
     }
     if (revision === undefined) checkNotCanceled(response, before);
@@ -199,9 +192,10 @@ export class ChainRecorder {
   /** Retries for as long as the piece waits, because only the leader knows a lease, and there may be an election. */
   async #readLease(id: bigint, piece: OpenPiece): Promise<void> {
     for (; !piece.isClosed; await this.#io.clock.sleep(RECONNECT_MS)) {
-      const call = this.#member?.call(Lease.LeaseTimeToLive, { id, keys: false }, getDeadline());
+      const call = this.#member?.call(Lease.method.leaseTimeToLive, { ID: id }, getDeadline());
       const response = await call?.catch(() => undefined);
-      if (response !== undefined) return void piece.leases.set(id, Math.max(0, response.grantedTtl));
+      if (response !== undefined)
+        return void piece.leases.set(id, Math.max(0, toNumber(response.grantedTTL)));
     }
   }
 
@@ -235,9 +229,9 @@ export class ChainRecorder {
     if (member === undefined) return undefined;
     try {
       const time = this.#io.clock.date();
-      const { raftAppliedIndex: index } = await member.call(Maintenance.Status, {}, getDeadline());
+      const { raftAppliedIndex } = await member.call(Maintenance.method.status, {}, getDeadline());
       const { revision, term } = await readClusterHead(member);
-      return { time, revision, lastEntry: { term, index } };
+      return { time, revision, lastEntry: { term, index: toNumber(raftAppliedIndex) } };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       this.#report({ problem: `cannot read the member's revision: ${error.message}` });
@@ -281,8 +275,9 @@ function getDeadline(): number {
 
 /** @param response Has no events. @throws BackupError */
 function checkNotCanceled(response: Uint8Array, revision: number): void {
-  const { canceled, compactRevision, cancelReason } = decodeWatchResponse(response);
-  if (compactRevision > 0) throw createEndError(`the changes after revision ${revision} have been compacted`);
+  const { canceled, compactRevision, cancelReason } = decodeMessage(WatchResponseSchema, response);
+  if (compactRevision > 0n)
+    throw createEndError(`the changes after revision ${revision} have been compacted`);
   if (canceled) throw createEndError(`the member has canceled the watch: ${cancelReason}`);
 }
 

@@ -11,7 +11,8 @@ import { type FileContents, readSqlite } from "#etcd/storage/sqlite-file.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 
 export interface DatabaseFile {
   get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;
@@ -80,7 +81,7 @@ export function scanDatabase(path: string): DatabaseScan {
     let left = "";
     for (const stored of file.revisions()) {
       revision = Math.max(revision, stored.main);
-      const { key, value } = decodeKeyValue(stored.value);
+      const { key, value } = decodeMessage(KeyValueSchema, stored.value);
       if (compareBytes(key, LEFT) === 0) left = utf8Decode(value);
     }
     return { index: readFileConsistentIndex(file), revision, leftIds: parseLeft(left) };

@@ -1,7 +1,9 @@
 /** Reads all of a member's data, to find out whether a recovery can use it, and how new it is. */
+
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { AlarmType, encodeAlarmMember } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { AlarmMemberSchema, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import type { DataLocation } from "./data-location.ts";
 import { readDatabaseFile, scanDatabase } from "./database-file.ts";
 import { type MemberFiles, statData, statDatabase } from "./member-files.ts";
@@ -40,7 +42,7 @@ function readContents(files: MemberFiles, memberId: bigint): DataContents {
   if (database === undefined) return { lastEntry, revision: 1, bytes, writtenAt: 0, leftIds: [] };
 
   const { path } = database;
-  const alarm = encodeAlarmMember({ memberId, alarm: AlarmType.corrupt });
+  const alarm = encodeMessage(AlarmMemberSchema, { memberID: memberId, alarm: AlarmType.CORRUPT });
   if (readDatabaseFile(path, (file) => file.get("alarm", alarm)) !== undefined)
     throw new EnvironmentError(
       "backend_damaged",

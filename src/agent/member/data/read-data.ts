@@ -171,7 +171,7 @@ function applyPayload(cluster: RaftCluster, payload: EntryPayload): void {
   const { clusterMemberAttrSet: published, clusterVersionSet } = payload.request;
   if (clusterVersionSet !== undefined) put(VERSION_KEY, clusterVersionSet.ver);
   if (published?.memberAttributes !== undefined)
-    put(attributesKey(published.memberId), renderAttributes(published.memberAttributes));
+    put(attributesKey(published.memberID), renderAttributes(published.memberAttributes));
 }
 
 type Folders = Pick<MemberSettings, "dataDir" | "walDir">;

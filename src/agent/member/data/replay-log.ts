@@ -27,7 +27,8 @@ import { createFile } from "#etcd/storage/sqlite-file.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
 import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
 import { catchRpcError } from "#wire/proto/rpc-error.ts";
 import type { DataLocation } from "./data-location.ts";
@@ -132,7 +133,8 @@ function applyEntries(backend: Backend, entries: Iterable<Entry>): void {
  */
 function isForbidden(machine: V3Machine, { txn, header }: InternalRaftRequest): boolean {
   if (txn === undefined || !machine.auth.isEnabled) return false;
-  return catchRpcError(() => checkWholeTxn(machine, header ?? NOBODY, txn)) !== undefined;
+  const caller = header && { username: header.username, authRevision: toNumber(header.authRevision) };
+  return catchRpcError(() => checkWholeTxn(machine, caller ?? NOBODY, txn)) !== undefined;
 }
 
 /** Decodes an entry's request. A membership change counts as empty. @throws EnvironmentError unknown_entry */

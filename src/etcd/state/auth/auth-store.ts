@@ -6,30 +6,30 @@
  * changes nothing.
  */
 
+import { create } from "@bufbuild/protobuf";
 import type { Backend } from "#etcd/storage/backend.ts";
 import { decodeUint64, encodeUint64 } from "#etcd/storage/revision-key.ts";
 import { decodeBase64 } from "#lib/bytes/base64.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  decodeRole,
-  decodeUser,
-  encodeRole,
-  encodeUser,
   type Permission,
-  PermissionType,
+  Permission_Type,
   type Role,
+  RoleSchema,
   type User,
-} from "#wire/proto/gen/auth.ts";
+  UserSchema,
+} from "#wire/proto/gen/auth_pb.ts";
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { type AuthCaller, ROOT_NAME } from "./caller.ts";
 import { appendAndSortLikeGo } from "./go-sort.ts";
 import { isKeyRange, KeyRanges } from "./key-ranges.ts";
@@ -71,9 +71,9 @@ export class AuthStore {
     else this.#incrementRevision();
     this.#isEnabled = backend.get("auth", ENABLED_KEY)?.[0] === 1;
     for (const [key, value] of backend.entries("authUsers"))
-      this.#users.set(fromBucketKey(key), decodeUser(value));
+      this.#users.set(fromBucketKey(key), decodeMessage(UserSchema, value));
     for (const [key, value] of backend.entries("authRoles"))
-      this.#roles.set(fromBucketKey(key), decodeRole(value));
+      this.#roles.set(fromBucketKey(key), decodeMessage(RoleSchema, value));
     if (!this.#isEnabled) options.tokens?.forgetAll();
   }
 
@@ -128,7 +128,10 @@ export class AuthStore {
     if (this.#users.has(name)) throw RPC_ERRORS.userAlreadyExist;
     const noPassword = options?.noPassword ?? false;
     const hash = noPassword ? EMPTY_BYTES : this.#resolvePasswordHash(password, hashedPassword);
-    this.#putUser(name, { name: encodeRawText(name), password: hash, roles: [], options: { noPassword } });
+    this.#putUser(
+      name,
+      create(UserSchema, { name: encodeRawText(name), password: hash, options: { noPassword } }),
+    );
     this.#incrementRevision();
   }
 
@@ -173,7 +176,7 @@ export class AuthStore {
   addRole(name: string): void {
     if (name === "") throw RPC_ERRORS.roleEmpty;
     if (this.#roles.has(name)) throw RPC_ERRORS.roleAlreadyExist;
-    this.#putRole(name, { name: encodeRawText(name), keyPermission: [] });
+    this.#putRole(name, create(RoleSchema, { name: encodeRawText(name) }));
     this.#incrementRevision();
   }
 
@@ -345,8 +348,8 @@ export class AuthStore {
     if (known !== undefined) return known;
     const all = user.roles.flatMap((role) => this.#roles.get(role)?.keyPermission ?? []);
     const permitted = {
-      read: buildKeyRanges(all, PermissionType.read),
-      write: buildKeyRanges(all, PermissionType.write),
+      read: buildKeyRanges(all, Permission_Type.READ),
+      write: buildKeyRanges(all, Permission_Type.WRITE),
     };
     this.#permitted.set(name, permitted);
     return permitted;
@@ -379,13 +382,13 @@ export class AuthStore {
 
   #putUser(name: string, user: User): void {
     this.#users.set(name, user);
-    this.#backend.put("authUsers", toBucketKey(name), encodeUser(user));
+    this.#backend.put("authUsers", toBucketKey(name), encodeMessage(UserSchema, user));
   }
 
   #putRole(name: string, role: Role): void {
-    const value = encodeRole(role);
+    const value = encodeMessage(RoleSchema, role);
     // Keep a copy, because the keys in `role` are views into a log entry.
-    this.#roles.set(name, decodeRole(value));
+    this.#roles.set(name, decodeMessage(RoleSchema, value));
     this.#backend.put("authRoles", toBucketKey(name), value);
   }
 
@@ -401,16 +404,16 @@ const toBucketKey = (name: string): string => decodeLatin1(encodeRawText(name));
 const fromBucketKey = (key: string): string => decodeRawText(encodeLatin1(key));
 
 /** Sorts by UTF-8 bytes, as Go does. */
-function sortNames(names: readonly string[]): readonly string[] {
+function sortNames(names: readonly string[]): string[] {
   return names.map(toBucketKey).toSorted().map(fromBucketKey);
 }
 
 const hasLessKey = (a: Permission, b: Permission): boolean => decodeLatin1(a.key) < decodeLatin1(b.key);
 
-function buildKeyRanges(permissions: readonly Permission[], type: PermissionType): KeyRanges {
+function buildKeyRanges(permissions: readonly Permission[], type: Permission_Type): KeyRanges {
   return new KeyRanges(
     permissions
-      .filter(({ permType }) => permType === type || permType === PermissionType.readwrite)
+      .filter(({ permType }) => permType === type || permType === Permission_Type.READWRITE)
       .map(({ key, rangeEnd }) => [decodeLatin1(key), decodeLatin1(rangeEnd)]),
   );
 }

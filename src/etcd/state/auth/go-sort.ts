@@ -17,7 +17,7 @@ const INSERTION_MAX = 12;
 /** From this length on, Go shifts a single misplaced element into position, which is stable. */
 const SHIFTING_MIN = 50;
 
-export function appendAndSortLikeGo<T>(sorted: readonly T[], added: T, isLess: IsLess<T>): readonly T[] {
+export function appendAndSortLikeGo<T>(sorted: readonly T[], added: T, isLess: IsLess<T>): T[] {
   const list = [...sorted, added];
   if (list.length < SHIFTING_MIN) quicksort(list, 0, list.length, isLess);
   else insertionSort(list, 0, list.length, isLess);

@@ -83,7 +83,9 @@ export class JwtTokens {
     });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") throw RPC_ERRORS.invalidAuthToken;
-    const caller = { username, authRevision: Math.trunc(revision) };
+    // Other programs may sign tokens too, and the revision must fit into a log entry.
+    const authRevision = Math.min(Math.max(Math.trunc(revision), 0), Number.MAX_SAFE_INTEGER);
+    const caller = { username, authRevision };
     const expiry = exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000;
     this.#verified.set(copyStrings(token), { caller, expiry });
     return caller;

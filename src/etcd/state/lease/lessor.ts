@@ -8,12 +8,14 @@
  * Source: etcd `server/lease/lessor.go`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import type { Backend } from "#etcd/storage/backend.ts";
 import { Heap } from "#lib/heap.ts";
 import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
-import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
-import type { LeaseCheckpoint } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
+import { type LeaseCheckpoint, LeaseCheckpointSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Lease, type Milliseconds, toLeaseKey } from "./lease.ts";
 
@@ -69,8 +71,8 @@ export class Lessor {
     this.#options = options;
     this.#backend = backend;
     for (const [, value] of backend.entries("lease")) {
-      const { id, ttl, remainingTtl } = decodeLease(value);
-      this.#leases.set(id, new Lease(id, Math.max(ttl, options.minTtl), remainingTtl));
+      const { ID, TTL, RemainingTTL } = decodeMessage(LeaseSchema, value);
+      this.#leases.set(ID, new Lease(ID, Math.max(toNumber(TTL), options.minTtl), toNumber(RemainingTTL)));
     }
   }
 
@@ -242,7 +244,7 @@ export class Lessor {
   }
 
   /** Returns a batch of due checkpoints to propose. */
-  takeCheckpoints(now: Milliseconds): readonly LeaseCheckpoint[] {
+  takeCheckpoints(now: Milliseconds): LeaseCheckpoint[] {
     const due: LeaseCheckpoint[] = [];
     for (const [id, dueAt] of this.#checkpoints) {
       if (dueAt > now || due.length === CHECKPOINTS_MAX) break;
@@ -254,7 +256,7 @@ export class Lessor {
       const remainingTtl = Math.ceil((lease.expiry - now) / SECOND);
       if (remainingTtl >= lease.ttl || lease.inFlight === "renewal") continue;
       lease.inFlight = "checkpoint";
-      due.push({ id, remainingTtl });
+      due.push(create(LeaseCheckpointSchema, { ID: id, remainingTTL: BigInt(remainingTtl) }));
     }
     return due;
   }
@@ -269,7 +271,12 @@ export class Lessor {
   }
 
   #persist({ id, ttl, remainingTtl }: Lease): void {
-    this.#backend.put("lease", toLeaseKey(id), encodeLease({ id, ttl, remainingTtl }));
+    const value = encodeMessage(LeaseSchema, {
+      ID: id,
+      TTL: BigInt(ttl),
+      RemainingTTL: BigInt(remainingTtl),
+    });
+    this.#backend.put("lease", toLeaseKey(id), value);
   }
 
   #schedule(lease: Lease, dueAt: Milliseconds): void {

@@ -4,7 +4,8 @@
  * proposed.
  */
 
-import { newRangeRequest, type PutRequest, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { create } from "@bufbuild/protobuf";
+import { type PutRequest, RangeRequestSchema, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readsValues } from "./compare.ts";
@@ -34,8 +35,10 @@ export const COMPARES_TOO_MANY_KEYS = new RpcError(
  * Estimates the time to apply a put with `ignoreValue`. The request is small, but every member has to read the old
  * value and store it again.
  */
-export function estimatePutMs(kv: KeySpace, requestPut: PutRequest): number {
-  return requestPut.ignoreValue ? kv.startSizeEstimate().addOp({ requestPut }).bytes * COPIED_BYTE_MS : 0;
+export function estimatePutMs(kv: KeySpace, put: PutRequest): number {
+  return put.ignoreValue
+    ? kv.startSizeEstimate().addOp({ case: "requestPut", value: put }).bytes * COPIED_BYTE_MS
+    : 0;
 }
 
 /**
@@ -51,7 +54,10 @@ export function estimateTxnMs(kv: KeySpace, request: TxnRequest, isReadOnly: boo
     for (const each of compare) {
       const { key, rangeEnd } = each;
       const blocksOnDisk = !isReadOnly && readsValues(each);
-      if (blocksOnDisk && read.addRange(newRangeRequest({ key, rangeEnd })).bytes >= RESPONSE_BYTES_MAX)
+      if (
+        blocksOnDisk &&
+        read.addRange(create(RangeRequestSchema, { key, rangeEnd })).bytes >= RESPONSE_BYTES_MAX
+      )
         return true;
       if (rangeEnd.length === 0) continue;
       const range = decodeKeyRange(key, rangeEnd);
@@ -60,10 +66,10 @@ export function estimateTxnMs(kv: KeySpace, request: TxnRequest, isReadOnly: boo
       if (blocksOnDisk) values += kv.count(range);
       if (keys > keysMax || values > VALUES_MAX) return true;
     }
-    return [...success, ...failure].some(({ requestRange, requestPut, requestTxn }) => {
-      if (requestRange !== undefined) ms += RANGE_MS;
-      else if (requestPut !== undefined) ms += estimatePutMs(kv, requestPut);
-      return requestTxn !== undefined && exceedsLimit(requestTxn);
+    return [...success, ...failure].some(({ request: op }) => {
+      if (op.case === "requestRange") ms += RANGE_MS;
+      else if (op.case === "requestPut") ms += estimatePutMs(kv, op.value);
+      return op.case === "requestTxn" && exceedsLimit(op.value);
     });
   };
   return exceedsLimit(request)

@@ -3,12 +3,12 @@
  * Source: etcd `server/etcdserver/apply.go` (applyCompare, compareKV).
  */
 
-import { compareBytes } from "#lib/bytes/bytes.ts";
+import { create } from "@bufbuild/protobuf";
+import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
-import { type Compare, CompareResult, CompareTarget } from "#wire/proto/gen/rpc.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { type Compare, Compare_CompareResult, Compare_CompareTarget } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { KeyHistory, RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { readFields } from "./range.ts";
@@ -33,23 +33,26 @@ export function* evaluateCompare(
     if (meter.shouldYield()) yield;
   } else yield* store.walk(range, view, meter, visit);
   // Every comparison with a missing value is false, even `!=`.
-  return holds ?? (compare.target !== CompareTarget.value && meetsCondition(compare, KEY_VALUE));
+  return (
+    holds ??
+    (compare.target !== Compare_CompareTarget.VALUE && meetsCondition(compare, create(KeyValueSchema)))
+  );
 }
 
 /** Whether the condition has to read the backend, because the index does not hold its target field. */
 export const readsValues = ({ target }: Compare): boolean =>
-  target === CompareTarget.value || target === CompareTarget.lease;
+  target === Compare_CompareTarget.VALUE || target === Compare_CompareTarget.LEASE;
 
 function meetsCondition(compare: Compare, kv: KeyValue): boolean {
   const order = compareTarget(compare, kv);
   switch (compare.result) {
-    case CompareResult.equal:
+    case Compare_CompareResult.EQUAL:
       return order === 0;
-    case CompareResult.greater:
+    case Compare_CompareResult.GREATER:
       return order > 0;
-    case CompareResult.less:
+    case Compare_CompareResult.LESS:
       return order < 0;
-    case CompareResult.notEqual:
+    case Compare_CompareResult.NOT_EQUAL:
       return order !== 0;
     default:
       return true;
@@ -60,21 +63,18 @@ function meetsCondition(compare: Compare, kv: KeyValue): boolean {
  * Compares a key's target field with the operand. A missing operand counts as 0 or empty, and an unknown target
  * compares as equal.
  */
-function compareTarget(compare: Compare, kv: KeyValue): number {
-  switch (compare.target) {
-    case CompareTarget.version:
-      return kv.version - (compare.version ?? 0);
-    case CompareTarget.create:
-      return kv.createRevision - (compare.createRevision ?? 0);
-    case CompareTarget.mod:
-      return kv.modRevision - (compare.modRevision ?? 0);
-    case CompareTarget.value:
-      return compareBytes(kv.value, compare.value ?? EMPTY_BYTES);
-    case CompareTarget.lease: {
-      const lease = compare.lease ?? 0n;
-      if (kv.lease === lease) return 0;
-      return kv.lease < lease ? -1 : 1;
-    }
+function compareTarget({ target, targetUnion: operand }: Compare, kv: KeyValue): number {
+  switch (target) {
+    case Compare_CompareTarget.VERSION:
+      return Number(kv.version - (operand.case === "version" ? operand.value : 0n));
+    case Compare_CompareTarget.CREATE:
+      return Number(kv.createRevision - (operand.case === "createRevision" ? operand.value : 0n));
+    case Compare_CompareTarget.MOD:
+      return Number(kv.modRevision - (operand.case === "modRevision" ? operand.value : 0n));
+    case Compare_CompareTarget.VALUE:
+      return compareBytes(kv.value, operand.case === "value" ? operand.value : EMPTY_BYTES);
+    case Compare_CompareTarget.LEASE:
+      return Number(kv.lease - (operand.case === "lease" ? operand.value : 0n));
     default:
       return 0;
   }

@@ -4,27 +4,31 @@
  * Source: etcd `server/mvcc`, `server/etcdserver/apply.go`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import type { Backend } from "#etcd/storage/backend.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import {
+  type DeleteRangeResult,
+  type PutResult,
+  type RangeResult,
+  RangeResultSchema,
+  type TxnResult,
+} from "#wire/proto/gen/results_pb.ts";
 import {
   type CompactionResponse,
+  CompactionResponseSchema,
   type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  newResponseHeader,
   type PutRequest,
-  type PutResponse,
   type RangeRequest,
-  type RangeResponse,
   type TxnRequest,
-  type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
-import { decodeIndexedFields } from "./key-value.ts";
 import { type OpenRange, openRange } from "./range.ts";
 import type { RangeCursor } from "./range-cursor.ts";
 import { ResponseSize } from "./range-size.ts";
@@ -102,10 +106,11 @@ export class KeySpace {
   }
 
   /** Reads a whole range at once. @throws RpcError invalidSortOption, futureRevision, compacted */
-  range(request: RangeRequest): RangeResponse {
+  range(request: RangeRequest): RangeResult {
     const found = this.openRange(request);
     if (found.rest !== undefined) runToEnd(found.rest);
-    return { header: found.header, kvs: found.kvs, more: found.more, count: found.count };
+    const { header, kvs, more, count } = found;
+    return create(RangeResultSchema, { header, kvs, more, count });
   }
 
   /** Reads the first step of a range. @throws RpcError invalidSortOption, futureRevision, compacted */
@@ -132,12 +137,12 @@ export class KeySpace {
   }
 
   /** @throws RpcError futureRevision, compacted */
-  readNextPart(cursor: RangeCursor): RangeResponse {
+  readNextPart(cursor: RangeCursor): RangeResult {
     return cursor.next(this.#store);
   }
 
   /** Applies a put. @throws RpcError leaseNotFound, keyNotFound, in which case nothing has changed. */
-  put(request: PutRequest, isServing = true): OpenWrite<PutResponse> {
+  put(request: PutRequest, isServing = true): OpenWrite<PutResult> {
     checkLease(this.#store, request);
     checkIgnored(this.#store, request);
     const response = applyPut(
@@ -149,7 +154,7 @@ export class KeySpace {
     return response;
   }
 
-  deleteRange(request: DeleteRangeRequest, isServing = true): OpenWrite<DeleteRangeResponse> {
+  deleteRange(request: DeleteRangeRequest, isServing = true): OpenWrite<DeleteRangeResult> {
     const response = applyDeleteRange(this.#store, request, isServing ? createEntryMeter() : undefined);
     this.#store.endEntry();
     return response;
@@ -187,7 +192,7 @@ export class KeySpace {
    * Runs a read-only transaction (`isReadOnlyTxn`), which needs no log entry. Its ranges are `OpenRange`s.
    * @throws RpcError invalidSortOption, futureRevision, compacted
    */
-  readTxn(request: TxnRequest): Steps<TxnResponse> {
+  readTxn(request: TxnRequest): Steps<TxnResult> {
     return readTxn(this.#store, request);
   }
 
@@ -200,7 +205,7 @@ export class KeySpace {
     if (revision > this.revision) throw RPC_ERRORS.futureRevision;
     this.#store.compactRevision = revision;
     this.#compaction.schedule(revision);
-    return { header: newResponseHeader({ revision: this.revision }) };
+    return create(CompactionResponseSchema, { header: { revision: BigInt(this.revision) } });
   }
 
   /** Sets the only listener, which is called synchronously for each change of a key. */
@@ -211,7 +216,7 @@ export class KeySpace {
   /** Lazily yields all changes from an uncompacted revision on, including those made during the iteration. */
   *readChangesSince(revision: number): Generator<KeyChange, void, void> {
     for (const { main, isTombstone, value } of this.#store.backend.revisions(revision)) {
-      const { key, createRevision, modRevision } = decodeKeyValue(value);
+      const { key, createRevision, modRevision } = decodeMessage(KeyValueSchema, value);
       yield {
         key: decodeLatin1(key),
         main,
@@ -246,9 +251,18 @@ function* restore(store: KeyStore): Generator<void, void, void> {
   const leaseByKey = new Map<string, bigint>();
   let read = 0;
   for (const { main, sub, isTombstone, value } of backend.revisions(1, "borrowed")) {
-    const { key, createRevision, version, lease } = decodeIndexedFields(value);
-    index.restore(key, main, sub, isTombstone, createRevision, version, value.length);
-    if (lease !== 0n && !isTombstone) leaseByKey.set(key, lease);
+    const kv = decodeMessage(KeyValueSchema, value);
+    const key = decodeLatin1(kv.key);
+    index.restore(
+      key,
+      main,
+      sub,
+      isTombstone,
+      toNumber(kv.createRevision),
+      toNumber(kv.version),
+      value.length,
+    );
+    if (kv.lease !== 0n && !isTombstone) leaseByKey.set(key, kv.lease);
     else if (leaseByKey.size > 0) leaseByKey.delete(key);
     store.revision = Math.max(store.revision, main);
     read += 1;

@@ -7,7 +7,8 @@ import type { Backend } from "#etcd/storage/backend.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { decodeKeyValue, encodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
@@ -158,7 +159,7 @@ export class KeyStore {
 
   /** Reads the current KeyValue of a key, which must exist. */
   readCurrent(history: KeyHistory): KeyValue {
-    return decodeKeyValue(this.readStored(history.main, history.sub));
+    return decodeMessage(KeyValueSchema, this.readStored(history.main, history.sub));
   }
 
   /**
@@ -171,11 +172,11 @@ export class KeyStore {
     const sub = this.#changes;
     const before = this.index.get(key);
     const wasLive = before?.isLive === true;
-    const stored = encodeKeyValue({
+    const stored = encodeMessage(KeyValueSchema, {
       key: keyBytes,
-      createRevision: wasLive ? before.created : main,
-      modRevision: main,
-      version: wasLive ? before.version + 1 : 1,
+      createRevision: BigInt(wasLive ? before.created : main),
+      modRevision: BigInt(main),
+      version: BigInt(wasLive ? before.version + 1 : 1),
       value,
       lease,
     });
@@ -193,7 +194,7 @@ export class KeyStore {
     const { key } = history;
     const main = this.revision + 1;
     const sub = this.#changes;
-    const stored = encodeKeyValue({ ...KEY_VALUE, key: encodeLatin1(key) });
+    const stored = encodeMessage(KeyValueSchema, { key: encodeLatin1(key) });
     this.backend.putRevision(main, sub, true, stored);
     this.index.addTombstone(history, main, sub);
     this.#changes += 1;

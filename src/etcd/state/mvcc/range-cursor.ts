@@ -2,9 +2,12 @@
  * Reads a range in key order, one bounded part at a time. Between parts it holds only its position, so a slow reader
  * delays no compaction. Pure.
  */
-import { newResponseHeader, type RangeRequest, type RangeResponse } from "#wire/proto/gen/rpc.ts";
+
+import { create } from "@bufbuild/protobuf";
+import { toNumber } from "#wire/proto/codec.ts";
+import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
+import type { RangeRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import type { Encoded } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
 import { toResponseKv } from "./range.ts";
 
@@ -32,7 +35,7 @@ export class RangeCursor {
     this.#request = request;
     this.#start = start;
     this.#end = isSingle ? `${start}\0` : end;
-    const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    const limit = request.limit > 0 ? toNumber(request.limit) : Number.POSITIVE_INFINITY;
     this.#wanted = request.countOnly ? 0 : limit;
   }
 
@@ -40,12 +43,12 @@ export class RangeCursor {
    * Returns the next part, which may be empty. Only the last part has a header, `more` and `count`.
    * @throws RpcError futureRevision, compacted
    */
-  next(store: KeyStore): RangeResponse {
+  next(store: KeyStore): RangeResult {
     const request = this.#request;
     this.#current ??= store.visibleRevision;
     const current = this.#current;
-    const revision = store.resolveRevision(request.revision > 0 ? request.revision : current);
-    const kvs: Encoded[] = [];
+    const revision = store.resolveRevision(request.revision > 0 ? toNumber(request.revision) : current);
+    const kvs: Uint8Array[] = [];
     const part = { keys: 0, bytes: 0, isFull: false };
     store.counts.ranges += 1;
     store.index.visit(this.#start, this.#end, (history) => {
@@ -64,8 +67,13 @@ export class RangeCursor {
       return true;
     });
     this.#valuesMax = Math.min(2 * this.#valuesMax, PART_VALUES);
-    if (part.isFull) return { header: undefined, kvs, more: false, count: 0 };
+    if (part.isFull) return create(RangeResultSchema, { kvs });
     const more = !request.countOnly && this.#count > this.#wanted;
-    return { header: newResponseHeader({ revision: current }), kvs, more, count: this.#count };
+    return create(RangeResultSchema, {
+      header: { revision: BigInt(current) },
+      kvs,
+      more,
+      count: BigInt(this.#count),
+    });
   }
 }

@@ -1,11 +1,14 @@
 /** Estimates from the index how much memory a response needs, without reading a value. Pure. */
+
+import { create } from "@bufbuild/protobuf";
+import { toNumber } from "#wire/proto/codec.ts";
 import {
-  newRangeRequest,
   type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
   type RequestOp,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
@@ -48,23 +51,22 @@ export class ResponseSize {
   }
 
   /** Adds one operation. A put with `ignoreValue` counts like a read, because the member copies the old value. */
-  addOp({ requestRange, requestPut, requestDeleteRange, requestTxn }: Partial<RequestOp>): this {
-    if (requestRange !== undefined) this.addRange(requestRange);
-    else if (requestDeleteRange?.prevKv === true) {
-      const { key, rangeEnd } = requestDeleteRange;
-      this.addRange(newRangeRequest({ key, rangeEnd }));
-    } else if (requestPut !== undefined && (requestPut.prevKv || requestPut.ignoreValue))
-      this.addRange(newRangeRequest({ key: requestPut.key }));
-    else if (requestTxn !== undefined) {
+  addOp(op: RequestOp["request"]): this {
+    if (op.case === "requestRange") this.addRange(op.value);
+    else if (op.case === "requestDeleteRange" && op.value.prevKv) {
+      const { key, rangeEnd } = op.value;
+      this.addRange(create(RangeRequestSchema, { key, rangeEnd }));
+    } else if (op.case === "requestPut" && (op.value.prevKv || op.value.ignoreValue))
+      this.addRange(create(RangeRequestSchema, { key: op.value.key }));
+    else if (op.case === "requestTxn") {
+      const { compare, success, failure } = op.value;
       // The conditions may have another result by the time the transaction is applied, so count the larger branch.
-      const before =
-        this.#bytes +
-        (requestTxn.compare.length + requestTxn.success.length + requestTxn.failure.length) * OP_BYTES;
+      const before = this.#bytes + (compare.length + success.length + failure.length) * OP_BYTES;
       this.#bytes = before;
-      for (const op of requestTxn.success) this.addOp(op);
+      for (const { request } of success) this.addOp(request);
       const afterSuccess = this.#bytes;
       this.#bytes = before;
-      for (const op of requestTxn.failure) this.addOp(op);
+      for (const { request } of failure) this.addOp(request);
       this.#bytes = Math.max(this.#bytes, afterSuccess);
     }
     return this;
@@ -73,19 +75,21 @@ export class ResponseSize {
   addRange(request: RangeRequest, view?: RevisionView): this {
     if (request.countOnly || this.#visitsLeft <= 0 || this.#bytes > RESPONSE_BYTES_MAX) return this;
     const { index, visibleRevision: visible } = this.#store;
-    const { limit, sortOrder, sortTarget, minModRevision, maxModRevision } = request;
+    const { sortOrder, sortTarget, minModRevision, maxModRevision } = request;
+    const limit = toNumber(request.limit);
     const { start, end, isSingle } = decodeKeyRange(request.key, request.rangeEnd);
-    const revision = view?.revision ?? (request.revision > 0 ? request.revision : visible);
-    const isPlain = sortTarget === SortTarget.key && sortOrder !== SortOrder.descend;
-    const isFirstKeys = isPlain && request.minCreateRevision === 0 && request.maxCreateRevision === 0;
-    const holdsAll = sortTarget === SortTarget.value;
+    const revision = view?.revision ?? (request.revision > 0 ? toNumber(request.revision) : visible);
+    const isPlain =
+      sortTarget === RangeRequest_SortTarget.KEY && sortOrder !== RangeRequest_SortOrder.DESCEND;
+    const isFirstKeys = isPlain && request.minCreateRevision === 0n && request.maxCreateRevision === 0n;
+    const holdsAll = sortTarget === RangeRequest_SortTarget.VALUE;
     let keys = 0;
     let sum = 0;
     let largest = 0;
     const visit = (history: KeyHistory): boolean => {
       const at = history.findLivePosition(revision, view?.changes ?? ALL_CHANGES);
       const main = at === -1 ? -1 : history.mainAt(at);
-      if (at !== -1 && main >= minModRevision && (maxModRevision === 0 || main <= maxModRevision)) {
+      if (at !== -1 && main >= minModRevision && (maxModRevision === 0n || main <= maxModRevision)) {
         const bytes = request.keysOnly && !holdsAll ? history.key.length + KEY_BYTES : history.bytesAt(at);
         keys += 1;
         sum += bytes;

@@ -3,32 +3,29 @@
  * Source: etcd `server/etcdserver/apply.go` (Range), `server/mvcc/kvstore_txn.go` (rangeKeys).
  */
 
-import { compareBytes } from "#lib/bytes/bytes.ts";
+import { create } from "@bufbuild/protobuf";
+import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { decodeKeyValue, KEY_VALUE, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
 import {
-  newResponseHeader,
   type RangeRequest,
-  type RangeResponse,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { type Encoded, getVarintSize } from "#wire/proto/wire.ts";
+import { getVarintSize } from "#wire/proto/wire.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
-import { withoutValue } from "./key-value.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
 
 /** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
 const READ_BYTES = 2048;
 
 /** The response to a range, which may be incomplete. */
-export interface OpenRange extends RangeResponse {
-  readonly kvs: Encoded[];
-  more: boolean;
-  count: number;
+export interface OpenRange extends RangeResult {
   /**
    * The steps that complete the response. Each step appends to `kvs`, which the caller may empty between steps, and the
    * last step sets `more` and `count`. Later writes do not change the result, but the caller must hold off compaction
@@ -46,7 +43,8 @@ export interface OpenRange extends RangeResponse {
 
 /** @throws RpcError invalidSortOption for an unknown target, which would crash etcd. */
 export function checkSort({ sortTarget }: RangeRequest): void {
-  if (sortTarget < SortTarget.key || sortTarget > SortTarget.value) throw RPC_ERRORS.invalidSortOption;
+  if (sortTarget < RangeRequest_SortTarget.KEY || sortTarget > RangeRequest_SortTarget.VALUE)
+    throw RPC_ERRORS.invalidSortOption;
 }
 
 /**
@@ -60,11 +58,11 @@ export function openRange(
   now: RevisionView = store.currentView,
 ): OpenRange {
   checkSort(request);
-  const isPast = request.revision > 0 && request.revision !== now.revision;
-  const view = isPast ? { revision: store.resolveRevision(request.revision), changes: ALL_CHANGES } : now;
+  const revision = toNumber(request.revision);
+  const isPast = revision > 0 && revision !== now.revision;
+  const view = isPast ? { revision: store.resolveRevision(revision), changes: ALL_CHANGES } : now;
   const range = decodeKeyRange(request.key, request.rangeEnd);
-  const header = newResponseHeader({ revision: now.revision });
-  const found: OpenRange = { header, kvs: [], more: false, count: 0 };
+  const found: OpenRange = create(RangeResultSchema, { header: { revision: BigInt(now.revision) } });
   if (range.isSingle && !meter.isFull && !isFiltered(request)) {
     // The fast path for the most common request.
     const history = store.index.get(range.start);
@@ -72,7 +70,7 @@ export function openRange(
     if (history === undefined || at === -1) return found;
     if (!request.countOnly) meter.add(READ_BYTES + history.bytesAt(at));
     if (!meter.isFull) {
-      found.count = 1;
+      found.count = 1n;
       if (!request.countOnly)
         found.kvs.push(toResponseKv(store.readStored(history.mainAt(at), history.subAt(at)), request));
       return found;
@@ -95,40 +93,47 @@ function* readRange(
   meter: StepMeter,
   found: OpenRange,
 ): Steps<void> {
-  const { limit, sortTarget, sortOrder } = request;
+  const { sortTarget, sortOrder } = request;
+  const limit = toNumber(request.limit);
   const hasFilters = isFiltered(request);
-  const isDescending = sortOrder === SortOrder.descend;
+  const isDescending = sortOrder === RangeRequest_SortOrder.DESCEND;
   // A sort target other than the key implies ascending order.
   const isSorted =
-    isDescending || (sortTarget !== SortTarget.key && sortOrder <= SortOrder.ascend && sortOrder >= 0);
+    isDescending ||
+    (sortTarget !== RangeRequest_SortTarget.KEY &&
+      sortOrder <= RangeRequest_SortOrder.ASCEND &&
+      sortOrder >= 0);
   // Read one key beyond the limit to determine `more`. Without an explicit order, etcd sorts only these keys.
-  const isLimited = sortOrder === SortOrder.none || (sortOrder === SortOrder.ascend && !isSorted);
+  const isLimited =
+    sortOrder === RangeRequest_SortOrder.NONE || (sortOrder === RangeRequest_SortOrder.ASCEND && !isSorted);
   const wanted = limit > 0 && isLimited && !hasFilters ? limit + 1 : Number.POSITIVE_INFINITY;
   /** Parallel lists: the revision and size of each key, and the value to sort it by. */
   const mains: number[] = [];
   const subs: number[] = [];
   const sizes: number[] = [];
   let bytes = 0;
+  let count = 0;
   const ranks: (number | Uint8Array)[] = [];
-  const needsCreated = request.minCreateRevision !== 0 || request.maxCreateRevision !== 0;
-  const isRanked = isSorted && sortTarget !== SortTarget.key;
-  const needsFields = needsCreated || (isRanked && sortTarget !== SortTarget.mod);
-  const needsValue = isRanked && sortTarget === SortTarget.value;
+  const needsCreated = request.minCreateRevision !== 0n || request.maxCreateRevision !== 0n;
+  const isRanked = isSorted && sortTarget !== RangeRequest_SortTarget.KEY;
+  const needsFields = needsCreated || (isRanked && sortTarget !== RangeRequest_SortTarget.MOD);
+  const needsValue = isRanked && sortTarget === RangeRequest_SortTarget.VALUE;
   if (!request.countOnly)
     yield* store.walk(range, view, meter, (history, at) => {
-      found.count += 1;
+      count += 1;
       const kv = needsFields ? readFields(store, history, at, needsValue, meter) : undefined;
       const main = history.mainAt(at);
-      if (hasFilters && !passesRevisionFilters(main, kv?.createRevision ?? 0, request)) return true;
+      if (hasFilters && !passesRevisionFilters(main, kv?.createRevision ?? 0n, request)) return true;
       mains.push(main);
       subs.push(history.subAt(at));
       sizes.push(history.bytesAt(at));
       bytes += request.keysOnly && !needsValue ? history.key.length + KEY_BYTES : history.bytesAt(at);
       if (needsValue && bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
-      if (isRanked) ranks.push(kv === undefined ? main : kv[RANKS[sortTarget] ?? "value"]);
-      return found.count < wanted;
+      if (isRanked) ranks.push(kv === undefined ? main : getRank(kv, sortTarget));
+      return count < wanted;
     });
-  if (request.countOnly || found.count === wanted) found.count = yield* store.count(range, view, meter);
+  if (request.countOnly || count === wanted) count = yield* store.count(range, view, meter);
+  found.count = BigInt(count);
   const order = isRanked ? yield* sortPositions(ranks, isDescending ? -1 : 1, meter) : undefined;
   found.more = limit > 0 && mains.length > limit;
   const length = found.more ? limit : mains.length;
@@ -148,12 +153,18 @@ function* readRange(
       const at = getPosition(slot);
       let size = sizes[at] ?? 0;
       if (meter.shouldYield(request.keysOnly ? READ_BYTES + size : 0)) yield;
-      if (request.keysOnly) size = withoutValue(store.readStored(mains[at] ?? 0, subs[at] ?? 0)).length;
-      sum += 1 + getVarintSize(size) + size;
+      if (request.keysOnly) {
+        const { value } = decodeMessage(KeyValueSchema, store.readStored(mains[at] ?? 0, subs[at] ?? 0));
+        if (value.length > 0) size -= getFieldSize(value.length);
+      }
+      sum += getFieldSize(size);
     }
     return sum;
   }
 }
+
+/** Returns the encoded size of a field of `length` bytes whose tag is one byte. */
+const getFieldSize = (length: number): number => 1 + getVarintSize(length) + length;
 
 /** Returns the fields of a key's revision. It reads the backend only for an old revision, or if `needsStored`. */
 export function readFields(
@@ -165,35 +176,50 @@ export function readFields(
 ): KeyValue {
   const { created, main, version, olderCount } = history;
   if (at === olderCount && !needsStored)
-    return { ...KEY_VALUE, createRevision: created, modRevision: main, version };
+    return create(KeyValueSchema, {
+      createRevision: BigInt(created),
+      modRevision: BigInt(main),
+      version: BigInt(version),
+    });
   const stored = store.readStored(history.mainAt(at), history.subAt(at));
   meter.add(READ_BYTES + stored.length);
-  return decodeKeyValue(stored);
+  return decodeMessage(KeyValueSchema, stored);
 }
 
-export const toResponseKv = (stored: Uint8Array, request: RangeRequest): Encoded => ({
-  encoded: request.keysOnly ? withoutValue(stored) : stored,
-});
+/** Returns a stored KeyValue as the request wants it. */
+export function toResponseKv(stored: Uint8Array, { keysOnly }: RangeRequest): Uint8Array {
+  if (!keysOnly) return stored;
+  const kv = decodeMessage(KeyValueSchema, stored);
+  kv.value = EMPTY_BYTES;
+  return encodeMessage(KeyValueSchema, kv);
+}
 
 /** Whether the request has a minimum or maximum revision. */
 export const isFiltered = (request: RangeRequest): boolean =>
-  request.minModRevision !== 0 ||
-  request.maxModRevision !== 0 ||
-  request.minCreateRevision !== 0 ||
-  request.maxCreateRevision !== 0;
+  request.minModRevision !== 0n ||
+  request.maxModRevision !== 0n ||
+  request.minCreateRevision !== 0n ||
+  request.maxCreateRevision !== 0n;
 
 /** Whether a key passes the request's revision filters. */
-function passesRevisionFilters(modRevision: number, createRevision: number, request: RangeRequest): boolean {
+function passesRevisionFilters(modRevision: number, createRevision: bigint, request: RangeRequest): boolean {
   return (
-    (request.maxModRevision === 0 || modRevision <= request.maxModRevision) &&
-    (request.minModRevision === 0 || modRevision >= request.minModRevision) &&
-    (request.maxCreateRevision === 0 || createRevision <= request.maxCreateRevision) &&
-    (request.minCreateRevision === 0 || createRevision >= request.minCreateRevision)
+    (request.maxModRevision === 0n || modRevision <= request.maxModRevision) &&
+    (request.minModRevision === 0n || modRevision >= request.minModRevision) &&
+    (request.maxCreateRevision === 0n || createRevision <= request.maxCreateRevision) &&
+    (request.minCreateRevision === 0n || createRevision >= request.minCreateRevision)
   );
 }
 
-/** The field to sort by, indexed by SortTarget. */
-const RANKS = ["key", "version", "createRevision", "modRevision", "value"] as const;
+/** Returns the field to sort by, for any target except the key. */
+function getRank(
+  { version, createRevision, modRevision, value }: KeyValue,
+  target: RangeRequest_SortTarget,
+): number | Uint8Array {
+  if (target === RangeRequest_SortTarget.VALUE) return value;
+  if (target === RangeRequest_SortTarget.VERSION) return toNumber(version);
+  return toNumber(target === RangeRequest_SortTarget.CREATE ? createRevision : modRevision);
+}
 
 /** Returns the positions of the ranks in sorted order. Ties stay in key order. */
 function sortPositions(

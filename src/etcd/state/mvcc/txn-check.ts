@@ -8,10 +8,10 @@ import {
   type DeleteRangeRequest,
   type PutRequest,
   type RangeRequest,
+  RangeRequest_SortOrder,
   type RequestOp,
-  SortOrder,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { IntervalTree } from "./interval-tree.ts";
@@ -22,7 +22,7 @@ type IsStrict = (() => boolean) | undefined;
 
 /** Whether all operations are ranges. A nested transaction counts as a write. */
 export function isReadOnlyTxn({ success, failure }: TxnRequest): boolean {
-  const isRange = (op: RequestOp): boolean => op.requestRange !== undefined;
+  const isRange = (op: RequestOp): boolean => op.request.case === "requestRange";
   return success.every(isRange) && failure.every(isRange);
 }
 
@@ -44,7 +44,8 @@ export function checkTxn(request: TxnRequest, maxOps: number, isStrict?: IsStric
 export function checkRangeRequest(request: RangeRequest, isStrict?: IsStrict): void {
   checkKey(request.key);
   checkSort(request);
-  const isKnown = request.sortOrder >= SortOrder.none && request.sortOrder <= SortOrder.descend;
+  const isKnown =
+    request.sortOrder >= RangeRequest_SortOrder.NONE && request.sortOrder <= RangeRequest_SortOrder.DESCEND;
   if (!isKnown && isStrict?.() === true) throw RPC_ERRORS.invalidSortOption;
 }
 
@@ -72,12 +73,12 @@ function checkOps(request: TxnRequest, maxOps: number, isStrict: IsStrict): void
   for (const op of request.failure) checkOp(op, maxOps - count, isStrict);
 }
 
-function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
-  if (op.requestRange !== undefined) checkRangeRequest(op.requestRange, isStrict);
-  else if (op.requestPut !== undefined) checkPutRequest(op.requestPut);
-  else if (op.requestDeleteRange !== undefined) checkDeleteRequest(op.requestDeleteRange);
-  else if (op.requestTxn === undefined) throw RPC_ERRORS.keyNotFound;
-  else checkOps(op.requestTxn, maxOps, isStrict);
+function checkOp({ request: op }: RequestOp, maxOps: number, isStrict: IsStrict): void {
+  if (op.case === "requestRange") checkRangeRequest(op.value, isStrict);
+  else if (op.case === "requestPut") checkPutRequest(op.value);
+  else if (op.case === "requestDeleteRange") checkDeleteRequest(op.value);
+  else if (op.case === "requestTxn") checkOps(op.value, maxOps, isStrict);
+  else throw RPC_ERRORS.keyNotFound;
 }
 
 /**
@@ -86,11 +87,12 @@ function checkOp(op: RequestOp, maxOps: number, isStrict: IsStrict): void {
  */
 function mayConflict(ops: readonly RequestOp[]): boolean {
   const hashes = new Set<number>();
-  for (const { requestPut, requestRange } of ops) {
-    if (requestRange !== undefined) continue;
-    if (requestPut === undefined) return true;
+  for (const { request: op } of ops) {
+    if (op.case === "requestRange") continue;
+    if (op.case !== "requestPut") return true;
+    const { key } = op.value;
     let hash = 0;
-    for (let at = 0; at < requestPut.key.length; at += 1) hash = fnvStep(hash, requestPut.key[at] ?? 0);
+    for (let at = 0; at < key.length; at += 1) hash = fnvStep(hash, key[at] ?? 0);
     if (hashes.has(hash)) return true;
     hashes.add(hash);
   }
@@ -115,21 +117,21 @@ interface Writes {
  */
 function collectWrites(ops: readonly RequestOp[]): Writes {
   let all: Writes = { puts: new Set(), deletes: new IntervalTree() };
-  for (const { requestDeleteRange: request } of ops) {
-    if (request === undefined) continue;
-    const { start, end } = decodeKeyRange(request.key, request.rangeEnd);
+  for (const { request: op } of ops) {
+    if (op.case !== "requestDeleteRange") continue;
+    const { start, end } = decodeKeyRange(op.value.key, op.value.rangeEnd);
     if (end !== undefined && start < end) all.deletes.set(start, end, true);
   }
-  for (const { requestTxn: txn } of ops) {
-    if (txn === undefined) continue;
+  for (const { request: op } of ops) {
+    if (op.case !== "requestTxn") continue;
     // Only one branch runs, so both may put the same key.
-    const branches = mergeWrites(collectWrites(txn.success), collectWrites(txn.failure));
+    const branches = mergeWrites(collectWrites(op.value.success), collectWrites(op.value.failure));
     checkDisjoint(branches, all);
     all = mergeWrites(all, branches);
   }
-  for (const { requestPut: request } of ops) {
-    if (request === undefined) continue;
-    const key = decodeLatin1(request.key);
+  for (const { request: op } of ops) {
+    if (op.case !== "requestPut") continue;
+    const key = decodeLatin1(op.value.key);
     if (all.puts.has(key) || all.deletes.contains(key)) throw RPC_ERRORS.duplicateKey;
     all.puts.add(key);
   }
@@ -164,18 +166,14 @@ const orderBySize = <T extends { readonly size: number }>(a: T, b: T): [T, T] =>
  */
 function checkIgnoreFlags(ops: readonly RequestOp[], deletedFrom: string | undefined): string | undefined {
   let from = deletedFrom;
-  for (const { requestPut, requestDeleteRange, requestTxn } of ops) {
-    if (
-      requestPut !== undefined &&
-      from !== undefined &&
-      (requestPut.ignoreValue || requestPut.ignoreLease)
-    ) {
-      if (decodeLatin1(requestPut.key) >= from) throw RPC_ERRORS.duplicateKey;
-    } else if (requestDeleteRange !== undefined) {
-      const { start, end } = decodeKeyRange(requestDeleteRange.key, requestDeleteRange.rangeEnd);
+  for (const { request: op } of ops) {
+    if (op.case === "requestPut" && from !== undefined && (op.value.ignoreValue || op.value.ignoreLease)) {
+      if (decodeLatin1(op.value.key) >= from) throw RPC_ERRORS.duplicateKey;
+    } else if (op.case === "requestDeleteRange") {
+      const { start, end } = decodeKeyRange(op.value.key, op.value.rangeEnd);
       if (end === undefined) from = minKey(from, start);
-    } else if (requestTxn !== undefined)
-      from = minKey(checkIgnoreFlags(requestTxn.success, from), checkIgnoreFlags(requestTxn.failure, from));
+    } else if (op.case === "requestTxn")
+      from = minKey(checkIgnoreFlags(op.value.success, from), checkIgnoreFlags(op.value.failure, from));
   }
   return from;
 }

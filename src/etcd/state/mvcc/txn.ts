@@ -3,15 +3,17 @@
  * It then checks the operations on the chosen path, and finally applies them as one revision. Pure.
  * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
  */
+
+import { create } from "@bufbuild/protobuf";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
+import { toNumber } from "#wire/proto/codec.ts";
 import {
-  newResponseHeader,
-  newResponseOp,
-  type RequestOp,
-  type ResponseOp,
-  type TxnRequest,
-  type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+  type OpResult,
+  OpResultSchema,
+  type TxnResult,
+  TxnResultSchema,
+} from "#wire/proto/gen/results_pb.ts";
+import type { RequestOp, TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { catchRpcError, RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { evaluateCompare } from "./compare.ts";
 import type { RevisionView } from "./key-history.ts";
@@ -27,7 +29,7 @@ interface Path {
   readonly nested: readonly Path[];
 }
 
-export type TxnOutcome = { readonly response: TxnResponse } | { readonly error: RpcError };
+export type TxnOutcome = { readonly response: TxnResult } | { readonly error: RpcError };
 
 /** Implements `KeySpace.txn`. */
 export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolean): TxnOutcome {
@@ -38,13 +40,8 @@ export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolea
   const needsResponse = isServing && error === undefined;
   const responses = applyPath(store, path, needsResponse);
   if (error !== undefined) return { error };
-  return {
-    response: {
-      header: newResponseHeader({ revision: store.visibleRevision }),
-      succeeded: path.succeeded,
-      responses,
-    },
-  };
+  const header = { revision: BigInt(store.visibleRevision) };
+  return { response: create(TxnResultSchema, { header, succeeded: path.succeeded, responses }) };
 }
 
 /** Implements `KeySpace.checkTxnNow`. */
@@ -55,21 +52,17 @@ export function checkTxnNow(store: KeyStore, request: TxnRequest): void {
 }
 
 /** Implements `KeySpace.readTxn`. */
-export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnResponse> {
+export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnResult> {
   const { currentView: now } = store;
   const path = yield* choosePath(store, request, now, new StepMeter());
   checkPath(path, (op) => checkRangeOp(store, op, now));
   const responses = applyPath(store, path, true, now);
-  return { header: newResponseHeader({ revision: now.revision }), succeeded: path.succeeded, responses };
+  const header = { revision: BigInt(now.revision) };
+  return create(TxnResultSchema, { header, succeeded: path.succeeded, responses });
 }
 
 /** Runs the operations on the chosen path. @param view The state that a read-only transaction reads. */
-function applyPath(
-  store: KeyStore,
-  path: Path,
-  needsResponse: boolean,
-  view?: RevisionView,
-): readonly ResponseOp[] {
+function applyPath(store: KeyStore, path: Path, needsResponse: boolean, view?: RevisionView): OpResult[] {
   const { counts } = store;
   const before = counts.ranges + counts.puts + counts.deletes;
   const responses = applyOps(store, path, needsResponse ? createEntryMeter() : undefined, view);
@@ -87,8 +80,8 @@ function* choosePath(
   for (const compare of request.compare) succeeded &&= yield* evaluateCompare(store, compare, view, meter);
   const ops = succeeded ? request.success : request.failure;
   const nested: Path[] = [];
-  for (const { requestTxn } of ops)
-    if (requestTxn !== undefined) nested.push(yield* choosePath(store, requestTxn, view, meter));
+  for (const { request: op } of ops)
+    if (op.case === "requestTxn") nested.push(yield* choosePath(store, op.value, view, meter));
   return { succeeded, ops, nested };
 }
 
@@ -96,28 +89,29 @@ function* choosePath(
 function checkPath({ ops, nested }: Path, checkOp: (op: RequestOp) => void): void {
   const paths = nested.values();
   for (const op of ops) {
-    const path = op.requestTxn === undefined ? undefined : paths.next().value;
+    const path = op.request.case === "requestTxn" ? paths.next().value : undefined;
     if (path === undefined) checkOp(op);
     else checkPath(path, checkOp);
   }
 }
 
-function checkPutOp(store: KeyStore, { requestPut }: RequestOp): void {
-  if (requestPut === undefined) return;
-  checkIgnored(store, requestPut);
-  checkLease(store, requestPut);
+function checkPutOp(store: KeyStore, { request: op }: RequestOp): void {
+  if (op.case !== "requestPut") return;
+  checkIgnored(store, op.value);
+  checkLease(store, op.value);
 }
 
 /**
  * Checks that a range can be read. Inside a transaction, etcd compares even a negative revision with the compact
  * revision, which it does not do for a plain range.
  */
-function checkRangeOp(store: KeyStore, { requestRange }: RequestOp, now?: RevisionView): void {
-  if (requestRange === undefined) return;
-  if (requestRange.revision < 0 && requestRange.revision < store.compactRevision) throw RPC_ERRORS.compacted;
-  checkSort(requestRange);
-  if (requestRange.revision > (now?.revision ?? store.visibleRevision)) throw RPC_ERRORS.futureRevision;
-  store.resolveRevision(requestRange.revision);
+function checkRangeOp(store: KeyStore, { request: op }: RequestOp, now?: RevisionView): void {
+  if (op.case !== "requestRange") return;
+  const revision = toNumber(op.value.revision);
+  if (revision < 0 && revision < store.compactRevision) throw RPC_ERRORS.compacted;
+  checkSort(op.value);
+  if (revision > (now?.revision ?? store.visibleRevision)) throw RPC_ERRORS.futureRevision;
+  store.resolveRevision(revision);
 }
 
 /** Returns the error of the first range that cannot be read. */
@@ -136,23 +130,24 @@ function applyOps(
   { ops, nested }: Path,
   meter: StepMeter | undefined,
   view: RevisionView | undefined,
-): readonly ResponseOp[] {
+): OpResult[] {
   const paths = nested.values();
-  return ops.map((op) => {
-    if (op.requestRange !== undefined) {
-      if (meter === undefined) return newResponseOp();
+  const applyOp = (op: RequestOp["request"]): OpResult["response"] => {
+    if (op.case === "requestRange" && meter !== undefined) {
       store.counts.ranges += 1;
-      return newResponseOp({ responseRange: openRange(store, op.requestRange, meter, view) });
+      return { case: "responseRange", value: openRange(store, op.value, meter, view) };
     }
-    if (op.requestPut !== undefined)
-      return newResponseOp({ responsePut: applyPut(store, op.requestPut, meter) });
-    if (op.requestDeleteRange !== undefined)
-      return newResponseOp({ responseDeleteRange: applyDeleteRange(store, op.requestDeleteRange, meter) });
-    const path = op.requestTxn === undefined ? undefined : paths.next().value;
-    if (path === undefined) return newResponseOp();
+    if (op.case === "requestPut") return { case: "responsePut", value: applyPut(store, op.value, meter) };
+    if (op.case === "requestDeleteRange")
+      return { case: "responseDeleteRange", value: applyDeleteRange(store, op.value, meter) };
+    const path = op.case === "requestTxn" ? paths.next().value : undefined;
+    if (path === undefined) return { case: undefined };
     const responses = applyOps(store, path, meter, view);
-    return newResponseOp({
-      responseTxn: { header: newResponseHeader(), succeeded: path.succeeded, responses },
-    });
-  });
+    return {
+      case: "responseTxn",
+      value: create(TxnResultSchema, { header: {}, succeeded: path.succeeded, responses }),
+    };
+  };
+  // `create` keeps a nested message as it is, so an open range can still be completed.
+  return ops.map(({ request }) => create(OpResultSchema, { response: applyOp(request) }));
 }

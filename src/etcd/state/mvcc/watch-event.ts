@@ -1,13 +1,12 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
+
 import { must } from "#lib/assert.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
-import { EventType, newKeyValue, writeEvent } from "#wire/proto/gen/kv.ts";
-import { emptyWriter } from "#wire/proto/wire.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { WatchResultSchema } from "#wire/proto/gen/results_pb.ts";
 import type { KeyChange } from "./key-store.ts";
-import { getStoredKey } from "./key-value.ts";
 
-/** The field number of WatchResponse.events. */
-const EVENTS_FIELD = 11;
 /** Once a batch has reached this size, the next revision starts a new batch. */
 export const BATCH_BYTES = 1024 * 1024;
 /** The limit on revisions in a batch (etcd's watchBatchMaxRevs). */
@@ -27,15 +26,18 @@ export function encodeWatchEvent(
   { main, isTombstone, stored }: KeyChange,
   previous: Uint8Array | undefined,
 ): WatchEvent {
-  const writer = emptyWriter();
-  const body = writer.begin(EVENTS_FIELD);
-  writeEvent(writer, {
-    type: isTombstone ? EventType.delete : EventType.put,
-    kv: isTombstone ? newKeyValue({ key: getStoredKey(stored), modRevision: main }) : { encoded: stored },
-    prevKv: previous === undefined ? undefined : { encoded: previous },
-  });
-  writer.end(body);
-  return { modRevision: main, field: writer.finish() };
+  // A stored tombstone has only the key, whereas its event also has the revision.
+  const kv = isTombstone
+    ? encodeMessage(KeyValueSchema, {
+        key: decodeMessage(KeyValueSchema, stored).key,
+        modRevision: BigInt(main),
+      })
+    : stored;
+  const type = isTombstone ? Event_EventType.DELETE : Event_EventType.PUT;
+  return {
+    modRevision: main,
+    field: encodeMessage(WatchResultSchema, { events: [{ type, kv, prevKv: previous }] }),
+  };
 }
 
 /** The events of one WatchResponse, shared by all watches of a group. */

@@ -3,19 +3,19 @@
  * Source: etcd `server/etcdserver/apply.go` (Put, DeleteRange, checkRequestPut).
  */
 
+import { create } from "@bufbuild/protobuf";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { STEP_BYTES, StepMeter } from "#lib/limits/steps.ts";
 import {
-  type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  newRangeRequest,
-  newResponseHeader,
-  type PutRequest,
-  type PutResponse,
-} from "#wire/proto/gen/rpc.ts";
+  type DeleteRangeResult,
+  DeleteRangeResultSchema,
+  type PutResult,
+  PutResultSchema,
+} from "#wire/proto/gen/results_pb.ts";
+import { type DeleteRangeRequest, type PutRequest, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import type { KeyStore } from "./key-store.ts";
 import { type OpenRange, openRange } from "./range.ts";
 
@@ -57,12 +57,12 @@ export function applyPut(
   store: KeyStore,
   request: PutRequest,
   meter: StepMeter | undefined,
-): OpenWrite<PutResponse> {
+): OpenWrite<PutResult> {
   const key = decodeLatin1(request.key);
   let { value, lease } = request;
   const previous =
     request.prevKv && meter !== undefined
-      ? openRange(store, newRangeRequest({ key: request.key }), meter)
+      ? openRange(store, create(RangeRequestSchema, { key: request.key }), meter)
       : undefined;
   if (request.ignoreValue || request.ignoreLease) {
     const before = store.index.get(key);
@@ -74,10 +74,10 @@ export function applyPut(
   store.put(key, request.key, value, lease);
   store.counts.puts += 1;
   store.counts.putBytes += key.length + value.length;
-  const header = newResponseHeader({ revision: store.visibleRevision });
+  const header = { revision: BigInt(store.visibleRevision) };
   return previous?.rest === undefined
-    ? { header, prevKv: previous?.kvs[0] }
-    : { header, prevKv: undefined, previous };
+    ? create(PutResultSchema, { header, prevKv: previous?.kvs[0] })
+    : { ...create(PutResultSchema, { header }), previous };
 }
 
 /** Deletes the keys of a range. @param meter Undefined if no client is waiting for the response. */
@@ -85,15 +85,18 @@ export function applyDeleteRange(
   store: KeyStore,
   request: DeleteRangeRequest,
   meter: StepMeter | undefined,
-): OpenWrite<DeleteRangeResponse> {
+): OpenWrite<DeleteRangeResult> {
   const { key, rangeEnd, prevKv } = request;
   store.counts.deletes += 1;
   const previous =
-    prevKv && meter !== undefined ? openRange(store, newRangeRequest({ key, rangeEnd }), meter) : undefined;
+    prevKv && meter !== undefined
+      ? openRange(store, create(RangeRequestSchema, { key, rangeEnd }), meter)
+      : undefined;
   const found = store.listLive(decodeKeyRange(key, rangeEnd));
   for (const history of found) store.delete(history);
-  const header = newResponseHeader({ revision: store.visibleRevision });
+  const header = { revision: BigInt(store.visibleRevision) };
+  const deleted = BigInt(found.length);
   return previous?.rest === undefined
-    ? { header, deleted: found.length, prevKvs: previous?.kvs ?? [] }
-    : { header, deleted: found.length, prevKvs: [], previous };
+    ? create(DeleteRangeResultSchema, { header, deleted, prevKvs: previous?.kvs ?? [] })
+    : { ...create(DeleteRangeResultSchema, { header, deleted }), previous };
 }

@@ -12,9 +12,10 @@ export class JsonError extends Error {}
 const DEPTH_MAX = 10_000;
 
 /** A number with more characters is rejected at once. No field holds more than 20 digits. */
-export const NUMBER_LENGTH_MAX = 4096;
+const NUMBER_LENGTH_MAX = 4096;
 
-export const NUMBER_TOO_LONG = `exceeded max of ${NUMBER_LENGTH_MAX} characters in numeric literal`;
+/** A longer name of a member is rejected. V8 hashes very long strings by their length, so parsing many takes quadratic time. */
+const NAME_BYTES_MAX = 4096;
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
@@ -41,6 +42,7 @@ export class JsonSplitter {
   /** The token that must come next unless a bracket closes: `KEY`, `COLON`, `VALUE` or `COMMA`. */
   #expected = VALUE;
   #literalLength = 0;
+  #nameBytes = 0;
   /** Whether the innermost object or array is still empty. */
   #isEmpty = false;
   #isInString = false;
@@ -99,6 +101,9 @@ export class JsonSplitter {
       if (byte === BACKSLASH) at += 1;
       else if (byte < SPACE) throw unexpectedByteError(byte);
     }
+    if (this.#expected === COLON) this.#nameBytes += at - from;
+    if (this.#nameBytes > NAME_BYTES_MAX)
+      throw new JsonError(`exceeded max of ${NAME_BYTES_MAX} bytes in a name`);
     this.#isInString = at >= bytes.length;
     this.#isEscaped = at > bytes.length;
     return at;
@@ -107,7 +112,8 @@ export class JsonSplitter {
   #extendLiteral(byte: number): void {
     if (this.#literalLength === 0) this.#startValue(byte);
     this.#literalLength += 1;
-    if (this.#literalLength > NUMBER_LENGTH_MAX) throw new JsonError(NUMBER_TOO_LONG);
+    if (this.#literalLength > NUMBER_LENGTH_MAX)
+      throw new JsonError(`exceeded max of ${NUMBER_LENGTH_MAX} characters in numeric literal`);
   }
 
   #readPunctuation(byte: number): void {
@@ -121,6 +127,7 @@ export class JsonSplitter {
       if (this.#expected === KEY) this.#expected = COLON;
       else this.#startValue(byte);
       this.#isInString = true;
+      this.#nameBytes = 0;
       this.#isEmpty = false;
     } else if (byte === COLON || byte === COMMA) {
       if (this.#expected !== byte) throw unexpectedByteError(byte);

@@ -8,8 +8,8 @@ import type { Logger } from "pino";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
-import { Auth } from "#wire/proto/gen/rpc.ts";
+import { type Permission, Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import { Auth } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { forgetRequest } from "#wire/server/held-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
@@ -175,7 +175,10 @@ export class Ui {
     try {
       const session = readUiSession(c.env.incoming, this.#node.clusterId);
       const password = form.get("password") ?? "";
-      const { token } = await this.#createClient(c, session).call(Auth.Authenticate, { name, password });
+      const { token } = await this.#createClient(c, session).call(Auth.method.authenticate, {
+        name,
+        password,
+      });
       const cookie = buildUiSessionCookie(c.env.incoming, this.#node.clusterId, name, token);
       return seeOther(/^keys(\?|$)/.test(returnTo) ? returnTo : "keys", cookie);
     } catch (error) {
@@ -302,9 +305,9 @@ export class Ui {
 
 /** Lists a user's permissions. Every user may read their own roles and the permissions of those roles. */
 async function listPermissions(client: InProcessClient, name: string): Promise<readonly Permission[]> {
-  const { roles } = await client.call(Auth.UserGet, { name });
+  const { roles } = await client.call(Auth.method.userGet, { name });
   const permissions: Permission[] = [];
-  for (const role of roles) permissions.push(...(await client.call(Auth.RoleGet, { role })).perm);
+  for (const role of roles) permissions.push(...(await client.call(Auth.method.roleGet, { role })).perm);
   return permissions;
 }
 
@@ -391,7 +394,7 @@ ${failure === undefined ? html`<p class="hint">Authentication is enabled. Sign i
  * @param permissions The user's permissions, if they are known.
  */
 function renderDeniedPage(user: string, permissions: readonly Permission[] = []): UiPageContent {
-  const readable = permissions.filter(({ permType }) => permType !== PermissionType.write);
+  const readable = permissions.filter(({ permType }) => permType !== Permission_Type.WRITE);
   const title = "Permission denied";
   return {
     title,

@@ -1,16 +1,28 @@
 /** The key browser's access to v3 keys. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type DescMessage,
+  type DescMethodUnary,
+  type MessageInitShape,
+  type MessageShape,
+} from "@bufbuild/protobuf";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  KV,
+  Lease,
+  type RangeRequest,
+  type RangeResponse,
+  type RequestOpSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
-import { toDecodedKeyValue } from "../v3/concurrency/lock-queue.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
 import {
   type FolderListing,
@@ -64,12 +76,12 @@ export class V3Keys implements KeyAccess {
   async find(key: string): Promise<KeyView | undefined> {
     const [found] = (await this.#range({ key: parseKeyText(key) })).kvs;
     if (found === undefined) return undefined;
-    const { value, version, createRevision, modRevision, lease } = toDecodedKeyValue(found);
+    const { value, version, createRevision, modRevision, lease } = found;
     const time = (await this.#fetchTimesLeft([lease])).get(lease) ?? "Unknown";
     return {
       key,
       value,
-      revision: modRevision,
+      revision: toNumber(modRevision),
       facts: [
         ["Modified at revision", String(modRevision)],
         ["Created at revision", String(createRevision)],
@@ -94,12 +106,12 @@ export class V3Keys implements KeyAccess {
     if (!this.#hasLeader || ids.size === 0) return times;
     const timeout = sleep(LEASES_WAIT_MS, undefined, { ref: false });
     for (const id of ids) {
-      const pending = this.#call(rpc.Lease.LeaseTimeToLive, { id, keys: false }).catch((error: unknown) => {
+      const pending = this.#call(Lease.method.leaseTimeToLive, { ID: id }).catch((error: unknown) => {
         if (!(error instanceof KeyAccessError)) throw error;
       });
       const response = await Promise.race([pending, timeout]);
       if (response === undefined) break;
-      times.set(id, formatGoDuration(Math.max(0, response.ttl) * 1000));
+      times.set(id, formatGoDuration(Math.max(0, toNumber(response.TTL)) * 1000));
     }
     return times;
   }
@@ -107,31 +119,33 @@ export class V3Keys implements KeyAccess {
   /** Writes or deletes a key in a transaction. An existing key keeps its lease. */
   async change(text: string, modRevision: number, value: string | undefined): Promise<boolean> {
     const key = parseKeyText(text);
-    const result = rpc.CompareResult.equal;
-    const compare = rpc.newCompare({ result, target: rpc.CompareTarget.mod, key, modRevision });
-    const change =
+    const change: MessageInitShape<typeof RequestOpSchema>["request"] =
       value === undefined
-        ? { requestDeleteRange: rpc.newDeleteRangeRequest({ key }) }
-        : {
-            requestPut: rpc.newPutRequest({
-              key,
-              value: encodeRawText(value),
-              ignoreLease: modRevision !== 0,
-            }),
-          };
-    const request = rpc.newTxnRequest({ compare: [compare], success: [rpc.newRequestOp(change)] });
-    return (await this.#call(rpc.KV.Txn, request)).succeeded;
+        ? { case: "requestDeleteRange", value: { key } }
+        : { case: "requestPut", value: { key, value: encodeRawText(value), ignoreLease: modRevision !== 0 } };
+    const { succeeded } = await this.#call(KV.method.txn, {
+      compare: [
+        {
+          key,
+          target: Compare_CompareTarget.MOD,
+          result: Compare_CompareResult.EQUAL,
+          targetUnion: { case: "modRevision", value: BigInt(modRevision) },
+        },
+      ],
+      success: [{ request: change }],
+    });
+    return succeeded;
   }
 
   /** Reads are serializable, so that the key browser works without a leader. */
-  #range(fields: Partial<rpc.RangeRequest>): Promise<rpc.RangeResponse> {
-    return this.#call(rpc.KV.Range, rpc.newRangeRequest({ ...fields, serializable: true }));
+  #range(fields: RangeFields): Promise<RangeResponse> {
+    return this.#call(KV.method.range, { ...fields, serializable: true });
   }
 
-  async #call<Request, Response>(
-    method: RpcMethod<Request, Response, "unary">,
-    request: Request,
-  ): Promise<Response> {
+  async #call<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+  ): Promise<MessageShape<O>> {
     try {
       return await this.#client.call(method, request);
     } catch (error) {
@@ -166,7 +180,8 @@ const NO_END = "\0";
 /** A page ends early once it has read this many bytes. Even a request for keys alone reads their values from disk. */
 const READ_BYTES_MAX = 16_000_000;
 
-type ReadRange = (request: Partial<RangeRequest>) => Promise<RangeResponse>;
+type RangeFields = Partial<Omit<RangeRequest, "$typeName">>;
+type ReadRange = (request: RangeFields) => Promise<RangeResponse>;
 
 /**
  * Lists up to `limit` keys and folders directly below a prefix, with `/` as the separator. A folder of any size costs
@@ -190,10 +205,10 @@ export async function listV3Folder(
   let bytes = 0;
   for (;;) {
     if (end !== NO_END && at >= end) return { entries, next: undefined };
-    const { kvs } = await range({ key: encodeLatin1(at === "" ? "\0" : at), rangeEnd, limit: 1 });
-    if (kvs[0] === undefined) return { entries, next: undefined };
+    const { kvs } = await range({ key: encodeLatin1(at === "" ? "\0" : at), rangeEnd, limit: 1n });
+    const [found] = kvs;
+    if (found === undefined) return { entries, next: undefined };
     if (entries.length === limit || bytes > READ_BYTES_MAX) return { entries, next: at };
-    const found = toDecodedKeyValue(kvs[0]);
     bytes += found.key.length + found.value.length;
     const key = decodeLatin1(found.key);
     const slash = key.indexOf("/", prefix.length + (isAtBoundary && key[prefix.length] === "/" ? 1 : 0));
@@ -211,5 +226,6 @@ export async function listV3Folder(
 /** Counts the keys with a prefix. @param prefix A latin1 string, or "" for all keys. */
 async function countKeys(range: ReadRange, prefix: string): Promise<number> {
   const key = encodeLatin1(prefix === "" ? "\0" : prefix);
-  return (await range({ key, rangeEnd: getPrefixEnd(encodeLatin1(prefix)), countOnly: true })).count;
+  const { count } = await range({ key, rangeEnd: getPrefixEnd(encodeLatin1(prefix)), countOnly: true });
+  return toNumber(count);
 }

@@ -5,7 +5,8 @@
 
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Methods } from "#wire/grpc/service.ts";
-import { KV, Watch } from "#wire/proto/gen/rpc.ts";
+import { RangeStreamResultSchema } from "#wire/proto/gen/results_pb.ts";
+import { KV, Watch } from "#wire/proto/gen/rpc_pb.ts";
 import { Passwords } from "../passwords.ts";
 import { addAuthService } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";
@@ -65,10 +66,10 @@ export function createV3Api({ operations, ...options }: V3ApiOptions): V3Api {
   const kv = new Kv(context);
   const queue = new LockQueue(context, kv);
   kv.addTo(table);
-  table.serverStream(KV.RangeStream, (request, stream) => {
+  table.serverStream({ ...KV.method.rangeStream, output: RangeStreamResultSchema }, (request, stream) => {
     void holdRequest(request, stream.call, (held) => streamRange(context, held, stream));
   });
-  table.bidiStream(Watch.Watch, (stream) => new WatchStream(stream, context).start());
+  table.bidiStream(Watch.method.watch, (stream) => new WatchStream(stream, context).start());
   addLeaseService(table, context);
   addAuthService(table, context);
   addClusterService(table, context);

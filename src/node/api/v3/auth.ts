@@ -4,34 +4,40 @@
  * `server/etcdserver/v3_server.go`.
  */
 
+import { create, type DescMessage, type DescMethodUnary } from "@bufbuild/protobuf";
+import { type GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { customAlphabet } from "nanoid";
 import { buildPasswordFields, canBeProposed } from "#etcd/state/old-members.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { newPermission, PermissionType } from "#wire/proto/gen/auth.ts";
-import { Auth } from "#wire/proto/gen/rpc.ts";
+import { Permission_Type, PermissionSchema } from "#wire/proto/gen/auth_pb.ts";
+import { InternalAuthenticateRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
+import { Auth } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { V3Context } from "./context.ts";
-import type { MethodTable, ServerMethod } from "./method-table.ts";
+import type { MethodTable } from "./method-table.ts";
 import { withRpcErrors } from "./with-rpc-errors.ts";
 
 /** The limit and the error message of Go's bcrypt. */
 const PASSWORD_BYTES_MAX = 72;
 const PASSWORD_TOO_LONG = new RpcError(Code.unknown, "bcrypt: password length exceeds 72 bytes");
 
-const ALL_KEYS = newPermission({ permType: PermissionType.readwrite, rangeEnd: Uint8Array.of(0) });
+const ALL_KEYS = create(PermissionSchema, {
+  permType: Permission_Type.READWRITE,
+  rangeEnd: Uint8Array.of(0),
+});
 
 export function addAuthService(table: MethodTable, context: V3Context): void {
   const { node, proposer, authenticator, timers, tokens } = context;
 
-  table.unary(table.withHeader(Auth.Authenticate), async ({ name, password }, { lane }) => {
+  table.unaryWithHeader(Auth.method.authenticate, async ({ name, password }, { lane }) => {
     await node.linearize();
     for (;;) {
       const revision = await checkPassword(context, name, password, lane);
       if (tokens.simple === undefined && tokens.jwt === undefined) throw RPC_ERRORS.authFailed;
-      const request = { name, password: "", simpleToken: newTokenPrefix() };
+      const request = create(InternalAuthenticateRequestSchema, { name, simpleToken: newTokenPrefix() });
       const response = await timers.timeRequest("authenticate", () => node.propose("authenticate", request));
       // The auth data changed after the password check, so the password may no longer be valid. Check it again.
       if (node.machine.auth.revision !== revision) continue;
@@ -41,30 +47,30 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
     }
   });
 
-  table.unary(table.withHeader(Auth.AuthStatus), async (_request, call) => {
+  table.unaryWithHeader(Auth.method.authStatus, async (request, call) => {
     const isPublic = isVersionAtLeast(node.serverVersion, "3.7");
     if (!isPublic && canBeProposed("authStatus", node.clusterVersion))
-      return proposer.propose("authStatus", {}, call);
+      return proposer.propose("authStatus", request, call);
     // Read locally instead of proposing, because an AuthStatus entry in the log crashes every etcd 3.4 member.
     await node.linearize();
     // Since etcd 3.7 the status needs no credentials, but invalid credentials are still rejected.
     await (isPublic ? authenticator.identifyCaller(call) : authenticator.requireRoot(call));
     const { isEnabled, revision } = node.machine.auth;
-    return { header: undefined, enabled: isEnabled, authRevision: revision };
+    return { enabled: isEnabled, authRevision: BigInt(revision) };
   });
 
-  table.unary(table.withHeader(Auth.UserAdd), async (request, call) => {
+  table.unaryWithHeader(Auth.method.userAdd, async (request, call) => {
     const fields =
       request.options?.noPassword === true ? {} : await hashPasswordFields(context, request.password);
     return proposer.propose("authUserAdd", { ...request, ...fields }, call);
   });
 
-  table.unary(table.withHeader(Auth.UserChangePassword), async (request, call) => {
+  table.unaryWithHeader(Auth.method.userChangePassword, async (request, call) => {
     const fields = request.password === "" ? {} : await hashPasswordFields(context, request.password);
     return proposer.propose("authUserChangePassword", { ...request, ...fields }, call);
   });
 
-  table.unary(table.withHeader(Auth.RoleGet), async (request, call) => {
+  table.unaryWithHeader(Auth.method.roleGet, async (request, call) => {
     const response = await proposer.propose("authRoleGet", request, call);
     // Since etcd 3.6, the root role is shown with access to all keys, whatever permissions were granted to it.
     const showsAll = request.role === "root" && isVersionAtLeast(node.serverVersion, "3.6");
@@ -73,21 +79,24 @@ export function addAuthService(table: MethodTable, context: V3Context): void {
 
   /** Adds a method whose request is proposed unchanged. */
   const addProposedMethod = <K extends Extract<V3Kind, `auth${string}`>>(
-    method: ServerMethod<V3Requests[K], V3Responses[K]>,
+    method: DescMethodUnary<GenMessage<V3Requests[K]>, GenMessage<V3Responses[K]>>,
     kind: K,
-  ): void => table.unary(table.withHeader(method), (request, call) => proposer.propose(kind, request, call));
-  addProposedMethod(Auth.AuthEnable, "authEnable");
-  addProposedMethod(Auth.AuthDisable, "authDisable");
-  addProposedMethod(Auth.UserGet, "authUserGet");
-  addProposedMethod(Auth.UserList, "authUserList");
-  addProposedMethod(Auth.UserDelete, "authUserDelete");
-  addProposedMethod(Auth.UserGrantRole, "authUserGrantRole");
-  addProposedMethod(Auth.UserRevokeRole, "authUserRevokeRole");
-  addProposedMethod(Auth.RoleAdd, "authRoleAdd");
-  addProposedMethod(Auth.RoleList, "authRoleList");
-  addProposedMethod(Auth.RoleDelete, "authRoleDelete");
-  addProposedMethod(Auth.RoleGrantPermission, "authRoleGrantPermission");
-  addProposedMethod(Auth.RoleRevokePermission, "authRoleRevokePermission");
+  ): void =>
+    table.unaryWithHeader<DescMessage, DescMessage>(method, (request, call) =>
+      proposer.propose(kind, request as V3Requests[K], call),
+    );
+  addProposedMethod(Auth.method.authEnable, "authEnable");
+  addProposedMethod(Auth.method.authDisable, "authDisable");
+  addProposedMethod(Auth.method.userGet, "authUserGet");
+  addProposedMethod(Auth.method.userList, "authUserList");
+  addProposedMethod(Auth.method.userDelete, "authUserDelete");
+  addProposedMethod(Auth.method.userGrantRole, "authUserGrantRole");
+  addProposedMethod(Auth.method.userRevokeRole, "authUserRevokeRole");
+  addProposedMethod(Auth.method.roleAdd, "authRoleAdd");
+  addProposedMethod(Auth.method.roleList, "authRoleList");
+  addProposedMethod(Auth.method.roleDelete, "authRoleDelete");
+  addProposedMethod(Auth.method.roleGrantPermission, "authRoleGrantPermission");
+  addProposedMethod(Auth.method.roleRevokePermission, "authRoleRevokePermission");
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { Health, type HealthCheckResponse, ServingStatus } from "#wire/proto/gen/health.ts";
+import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "#wire/proto/gen/health_pb.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
@@ -19,11 +19,11 @@ export function addHealthService(
   table: MethodTable,
   { database, stopGrpcOnDefrag, streams }: V3Context,
 ): void {
-  const watches = new Set<ServerStream<never, HealthCheckResponse>>();
+  const watches = new Set<ServerStream<never, { status: ServingStatus }>>();
   let timer: NodeJS.Timeout | undefined;
-  let lastStatus: ServingStatus = ServingStatus.serving;
+  let lastStatus: ServingStatus = ServingStatus.SERVING;
   const getStatus = (): ServingStatus =>
-    stopGrpcOnDefrag && database.isDefragmenting ? ServingStatus.notServing : ServingStatus.serving;
+    stopGrpcOnDefrag && database.isDefragmenting ? ServingStatus.NOT_SERVING : ServingStatus.SERVING;
   const poll = (): void => {
     const status = getStatus();
     if (watches.size === 0) {
@@ -34,12 +34,12 @@ export function addHealthService(
     lastStatus = status;
   };
 
-  table.unary(Health.Check, ({ service }) => {
+  table.unary(Health.method.check, ({ service }) => {
     if (service !== "") throw UNKNOWN_SERVICE;
     return { status: getStatus() };
   });
 
-  table.serverStream(Health.Watch, ({ service }, stream) => {
+  table.serverStream(Health.method.watch, ({ service }, stream) => {
     streams.add(stream, false);
     stream.call.onCancel(() => {
       streams.delete(stream);
@@ -47,7 +47,7 @@ export function addHealthService(
     });
     // The protocol requires the stream to stay open even if the service is unknown.
     if (service !== "") {
-      stream.write({ status: ServingStatus.serviceUnknown });
+      stream.write({ status: ServingStatus.SERVICE_UNKNOWN });
       return;
     }
     poll();

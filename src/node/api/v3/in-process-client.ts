@@ -3,12 +3,19 @@
  * permissions, quota and metrics apply as usual.
  */
 
+import {
+  type DescMessage,
+  type DescMethodUnary,
+  type MessageInitShape,
+  type MessageShape,
+} from "@bufbuild/protobuf";
 import { must } from "#lib/assert.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { MethodMetrics } from "#wire/grpc/call-host.ts";
 import { awaitWholeMessage, type Methods } from "#wire/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
+import { getMethodPath, type RpcType } from "#wire/proto/rpc-method.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 
 export interface InProcessClientOptions {
@@ -35,11 +42,12 @@ export class InProcessClient {
   }
 
   /** Calls a unary method. @throws RpcError */
-  async call<Request, Response>(
-    { path, encodeRequest, decodeResponse }: RpcMethod<Request, Response, "unary">,
-    request: Request,
-  ): Promise<Response> {
-    const message = encodeRequest(request);
+  async call<I extends DescMessage, O extends DescMessage>(
+    rpc: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+  ): Promise<MessageShape<O>> {
+    const path = getMethodPath(rpc);
+    const message = encodeMessage(rpc.input, request);
     const method = must(this.#options.methods.get(path), () => `no method ${path}`);
     if (method.type !== "unary") throw new Error(`${path} is not a unary method`);
     const { token, commonName, remoteAddress, lane } = this.#credentials;
@@ -55,7 +63,7 @@ export class InProcessClient {
       const response = await awaitWholeMessage(method.handle(message, call), call);
       metrics.sent(response.length);
       call.finish(Code.ok);
-      return decodeResponse(response);
+      return decodeMessage(rpc.output, response);
     } catch (error) {
       call.finish(error instanceof RpcError ? error.code : Code.internal);
       throw error;

@@ -3,9 +3,10 @@
  * leadership check covers many of them. Source: etcd `server/etcdserver/api/v3rpc/lease.go`.
  */
 
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "#wire/proto/gen/rpc.ts";
+import type { LeaseKeepAliveRequest, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
@@ -16,14 +17,15 @@ const WAITING_MAX = 256;
 
 /** Resolves to the new TTL in seconds, or rejects with an RpcError. */
 type Renew = (lease: bigint) => Promise<number>;
-type Outcome = LeaseKeepAliveResponse | RpcError;
+type Response = MessageInitShape<typeof LeaseKeepAliveResponseSchema>;
+type Outcome = Response | RpcError;
 
 interface PendingRenewal {
   outcome: Outcome | undefined;
 }
 
 export class KeepAliveStream implements OpenStream {
-  readonly #stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  readonly #stream: ServerStream<LeaseKeepAliveRequest, Response>;
   readonly #context: V3Context;
   readonly #renewLease: Renew;
   readonly #waiting: PendingRenewal[] = [];
@@ -31,11 +33,7 @@ export class KeepAliveStream implements OpenStream {
   #hasEnded = false;
   #isClosed = false;
 
-  constructor(
-    stream: ServerStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
-    context: V3Context,
-    renew: Renew,
-  ) {
+  constructor(stream: ServerStream<LeaseKeepAliveRequest, Response>, context: V3Context, renew: Renew) {
     this.#stream = stream;
     this.#context = context;
     this.#renewLease = renew;
@@ -44,7 +42,7 @@ export class KeepAliveStream implements OpenStream {
   /** Starts serving. The client may already have disconnected. */
   start(): void {
     this.#context.streams.add(this, needsLeader(this.#stream.call));
-    this.#stream.onMessage(({ id }) => this.#renew(id));
+    this.#stream.onMessage(({ ID }) => this.#renew(ID));
     this.#stream.onEnd(() => {
       this.#hasEnded = true;
       this.#flush();
@@ -73,11 +71,11 @@ export class KeepAliveStream implements OpenStream {
     };
     this.#waiting.push(renewal);
     this.#renewLease(id).then(
-      (ttl) => settle({ header, id, ttl }),
+      (ttl) => settle({ header, ID: id, TTL: BigInt(ttl) }),
       (error: unknown) => {
         settle(
           error === RPC_ERRORS.leaseNotFound
-            ? { header, id, ttl: 0 }
+            ? { header, ID: id }
             : toRpcStatus(logger, this.#stream.call.path, error),
         );
       },

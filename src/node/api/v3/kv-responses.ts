@@ -7,7 +7,17 @@ import type { OpenRange } from "#etcd/state/mvcc/range.ts";
 import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, type ResponseSize } from "#etcd/state/mvcc/range-size.ts";
 import type { OpenWrite } from "#etcd/state/mvcc/write.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import {
+  type DeleteRangeResult,
+  DeleteRangeResultSchema,
+  type OpResult,
+  type PutResult,
+  PutResultSchema,
+  RangeResultSchema,
+  type TxnResult,
+  TxnResultSchema,
+} from "#wire/proto/gen/results_pb.ts";
 import { Pieces } from "#wire/proto/pieces.ts";
 
 const FIELD = {
@@ -33,55 +43,54 @@ const READ_STEPS_MAX = 10_000;
  */
 export function* encodeRangeInSteps(range: OpenRange, header = range.header): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.appendRaw(rpc.encodeRangeResponse(rpc.newRangeResponse({ header })));
+  pieces.appendRaw(encodeMessage(RangeResultSchema, { header }));
   yield* addValues(pieces, FIELD.kvs, range);
-  pieces.appendRaw(rpc.encodeRangeResponse(rpc.newRangeResponse({ more: range.more, count: range.count })));
+  pieces.appendRaw(encodeMessage(RangeResultSchema, { more: range.more, count: range.count }));
   return pieces;
 }
 
 /** Encodes a put response with its previous value. @throws RpcError resourceExhausted */
-export function* encodePutInSteps(put: OpenWrite<rpc.PutResponse>, header = put.header): Steps<Pieces> {
+export function* encodePutInSteps(put: OpenWrite<PutResult>, header = put.header): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.appendRaw(rpc.encodePutResponse({ ...put, header }));
+  pieces.appendRaw(encodeMessage(PutResultSchema, { ...put, header }));
   if (put.previous !== undefined) yield* addValues(pieces, FIELD.prevKv, put.previous);
   return pieces;
 }
 
 /** Encodes a delete response with its previous values. @throws RpcError resourceExhausted */
 export function* encodeDeletionInSteps(
-  deletion: OpenWrite<rpc.DeleteRangeResponse>,
+  deletion: OpenWrite<DeleteRangeResult>,
   header = deletion.header,
 ): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.appendRaw(rpc.encodeDeleteRangeResponse({ ...deletion, header }));
+  pieces.appendRaw(encodeMessage(DeleteRangeResultSchema, { ...deletion, header }));
   if (deletion.previous !== undefined) yield* addValues(pieces, FIELD.prevKvs, deletion.previous);
   return pieces;
 }
 
 /** Encodes a transaction's response, including nested transactions. @throws RpcError resourceExhausted */
 export function* encodeTxnInSteps(
-  txn: rpc.TxnResponse,
+  txn: TxnResult,
   header = txn.header,
   used = { bytes: 0, steps: 0, meter: new StepMeter() },
 ): Steps<Pieces> {
   const pieces = new Pieces();
-  pieces.appendRaw(rpc.encodeTxnResponse({ header, succeeded: txn.succeeded, responses: [] }));
-  for (const op of txn.responses) {
-    const { responseRange, responsePut, responseDeleteRange, responseTxn } = op;
+  pieces.appendRaw(encodeMessage(TxnResultSchema, { header, succeeded: txn.succeeded }));
+  for (const { response } of txn.responses) {
     const body = new Pieces();
-    if (responseRange !== undefined) {
+    if (response.case === "responseRange") {
       if (used.steps > READ_STEPS_MAX) throw RESPONSE_TOO_LARGE;
-      const steps = encodeRangeInSteps(responseRange as OpenRange);
+      const steps = encodeRangeInSteps(response.value);
       let step = steps.next();
       for (; step.done !== true; step = steps.next(), used.steps += 1) yield;
       body.appendField(FIELD.range, step.value);
-    } else if (responsePut !== undefined) body.appendField(FIELD.put, yield* encodePutInSteps(responsePut));
-    else if (responseDeleteRange !== undefined)
-      body.appendField(FIELD.deleteRange, yield* encodeDeletionInSteps(responseDeleteRange));
-    else if (responseTxn !== undefined)
-      body.appendField(FIELD.txn, yield* encodeTxnInSteps(responseTxn, responseTxn.header, used));
-    else body.appendRaw(rpc.encodeResponseOp(op));
-    if (responseTxn === undefined) used.bytes += body.length;
+    } else if (response.case === "responsePut")
+      body.appendField(FIELD.put, yield* encodePutInSteps(response.value));
+    else if (response.case === "responseDeleteRange")
+      body.appendField(FIELD.deleteRange, yield* encodeDeletionInSteps(response.value));
+    else if (response.case === "responseTxn")
+      body.appendField(FIELD.txn, yield* encodeTxnInSteps(response.value, response.value.header, used));
+    if (response.case !== "responseTxn") used.bytes += body.length;
     if (used.bytes > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     pieces.appendField(FIELD.responses, body);
     if (used.meter.shouldYield(OP_BYTES + body.length)) yield;
@@ -95,37 +104,37 @@ const OP_BYTES = 4096;
 const SHORT_OPS = 512;
 
 /** Whether a transaction's response is complete, and short enough to be encoded at once. */
-export function isShortTxn({ responses }: rpc.TxnResponse, left = { ops: SHORT_OPS }): boolean {
+export function isShortTxn({ responses }: TxnResult, left = { ops: SHORT_OPS }): boolean {
   left.ops -= responses.length;
   return (
     left.ops >= 0 &&
-    responses.every((op) =>
-      op.responseTxn === undefined ? findOpenRange(op)?.rest === undefined : isShortTxn(op.responseTxn, left),
+    responses.every(({ response }) =>
+      response.case === "responseTxn"
+        ? isShortTxn(response.value, left)
+        : findOpenRange(response)?.rest === undefined,
     )
   );
 }
 
 /** Adds to `size` the parts of a response that have not been read yet. */
-export function addUnread(size: ResponseSize, op: Partial<rpc.ResponseOp>): ResponseSize {
+export function addUnread(size: ResponseSize, op: OpResult["response"]): ResponseSize {
   const source = findOpenRange(op)?.source;
   if (source !== undefined) size.addRange(...source);
-  for (const nested of op.responseTxn?.responses ?? []) addUnread(size, nested);
+  if (op.case === "responseTxn") for (const { response } of op.value.responses) addUnread(size, response);
   return size;
 }
 
-function findOpenRange({
-  responseRange,
-  responsePut,
-  responseDeleteRange,
-}: Partial<rpc.ResponseOp>): OpenRange | undefined {
-  const write: OpenWrite<object> | undefined = responsePut ?? responseDeleteRange;
-  return write?.previous ?? (responseRange as OpenRange | undefined);
+function findOpenRange(op: OpResult["response"]): OpenRange | undefined {
+  if (op.case === "responseRange") return op.value;
+  if (op.case !== "responsePut" && op.case !== "responseDeleteRange") return undefined;
+  const write: OpenWrite<PutResult | DeleteRangeResult> = op.value;
+  return write.previous;
 }
 
 function* addValues(pieces: Pieces, field: number, { kvs, rest }: OpenRange): Steps<void> {
   for (;;) {
     const isDone = rest?.next().done ?? true;
-    for (const kv of kvs.splice(0)) pieces.appendField(field, kv.encoded);
+    for (const kv of kvs.splice(0)) pieces.appendField(field, kv);
     if (pieces.length > RESPONSE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
     if (isDone) return;
     yield;

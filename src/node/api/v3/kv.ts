@@ -1,4 +1,5 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
+
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { V3Command } from "#etcd/state/command.ts";
 import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd/state/mvcc/compare-limit.ts";
@@ -22,34 +23,34 @@ import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import { runWithReservation } from "#wire/grpc/run-with-reservation.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
+import { encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {
+  type DeleteRangeResult,
+  DeleteRangeResultSchema,
+  type OpResult,
+  type PutResult,
+  PutResultSchema,
+  RangeResultSchema,
+  type TxnResult,
+  TxnResultSchema,
+} from "#wire/proto/gen/results_pb.ts";
+import {
   type DeleteRangeRequest,
-  type DeleteRangeResponse,
-  decodeTxnRequest,
-  encodeDeleteRangeResponse,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeTxnResponse,
   KV,
-  newRangeResponse,
   type PutRequest,
-  type PutResponse,
   type RangeRequest,
-  type RangeResponse,
+  RangeRequest_SortTarget,
   type RequestOp,
   type ResponseHeader,
-  type ResponseOp,
-  SortTarget,
   type TxnRequest,
-  type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import type { EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { Reader } from "#wire/proto/wire.ts";
 import { CompactionHold, KEYSPACE_REPLACED } from "./compaction-hold.ts";
 import type { V3Context } from "./context.ts";
+import { decodeTxnRequest } from "./decode-request.ts";
 import {
   addUnread,
   encodeDeletionInSteps,
@@ -78,27 +79,31 @@ export class Kv {
 
   addTo(table: MethodTable): void {
     const { proposer, database, maxTxnOps } = this.#context;
-    table.unary(KV.Range, (request, call) => this.range(request, call), {
+    table.unary(KV.method.range, (request, call) => this.range(request, call), {
       isForLearners: ({ serializable }) => serializable,
       // A range reserves its memory after it has waited for the leader.
       estimate: () => 0,
     });
-    table.unary(
-      { ...KV.Txn, decodeRequest: (bytes) => decodeBoundedTxn(bytes, maxTxnOps) },
-      (request, call) => this.txn(request, call),
-      { estimate: (requestTxn) => this.#estimate({ requestTxn }) },
+    table.unary(KV.method.txn, (request, call) => this.txn(request, call), {
+      decode: (bytes) => decodeTxnRequest(bytes, maxTxnOps),
+      estimate: (value) => this.#estimate({ case: "requestTxn", value }),
+    });
+    table.unaryWithHeader(
+      { ...KV.method.put, output: PutResultSchema },
+      (request, call) => this.#put(request, call),
+      {
+        estimate: (value) =>
+          value.prevKv || value.ignoreValue ? this.#estimate({ case: "requestPut", value }) : 0,
+      },
     );
-    table.unary(table.withHeader(KV.Put), (request, call) => this.#put(request, call), {
-      estimate: (put) => (put.prevKv || put.ignoreValue ? this.#estimate({ requestPut: put }) : 0),
+    table.unary(KV.method.deleteRange, (request, call) => this.deleteRange(request, call), {
+      estimate: (value) => this.#estimate({ case: "requestDeleteRange", value }),
     });
-    table.unary(KV.DeleteRange, (request, call) => this.deleteRange(request, call), {
-      estimate: (requestDeleteRange) => this.#estimate({ requestDeleteRange }),
-    });
-    table.unary(table.withHeader(KV.Compact), async (request, call) => {
+    table.unaryWithHeader(KV.method.compact, async (request, call) => {
       await proposer.propose("compaction", request, call);
-      if (request.physical) await database.waitCompacted(request.revision);
+      if (request.physical) await database.waitCompacted(toNumber(request.revision));
       // The header reports the revision after the compaction has finished.
-      return { header: undefined };
+      return {};
     });
   }
 
@@ -111,40 +116,45 @@ export class Kv {
   }
 
   /** Returns the bytes to reserve before a request runs, or 0 if the request will be rejected as too large. */
-  #estimate(op: Partial<RequestOp>): number {
+  #estimate(op: RequestOp["request"]): number {
     const bytes = this.#computeResponseBytes(op);
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
   }
 
   /** Proposes a put. With `prevKv`, the response is returned already encoded. */
-  #put(request: PutRequest, call: ServerCall): Promise<PutResponse | EncodedMessage> {
+  #put(request: PutRequest, call: ServerCall): Promise<PutResult | EncodedMessage> {
     checkPutRequest(request);
-    const propose = (): Promise<PutResponse> =>
+    const propose = (): Promise<PutResult> =>
       runOneAtATime(call.lane, estimatePutMs(this.#node.machine.kv, request), () =>
         call.isCanceled
           ? Promise.reject(call.signal.reason as Error)
           : this.#context.proposer.propose("put", request, call),
       );
     if (!request.prevKv) return propose();
-    const respond = (done: OpenWrite<PutResponse>, hold: CompactionHold): EncodedResponse => {
+    const respond = (done: OpenWrite<PutResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined) return encodePutResponse({ ...done, header });
-      return this.#buildWhenRoom(call, hold, { responsePut: done }, encodePutInSteps(done, header));
+      if (done.previous === undefined) return encodeMessage(PutResultSchema, { ...done, header });
+      return this.#buildWhenRoom(
+        call,
+        hold,
+        { case: "responsePut", value: done },
+        encodePutInSteps(done, header),
+      );
     };
     return this.#write(propose, respond);
   }
 
   deleteRange(request: DeleteRangeRequest, call: ServerCall): EncodedResponse {
     checkDeleteRequest(request);
-    if (this.#computeResponseBytes({ requestDeleteRange: request }) > RESPONSE_BYTES_MAX)
+    if (this.#computeResponseBytes({ case: "requestDeleteRange", value: request }) > RESPONSE_BYTES_MAX)
       return this.#reject(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
-    const respond = (done: OpenWrite<DeleteRangeResponse>, hold: CompactionHold): EncodedResponse => {
+    const respond = (done: OpenWrite<DeleteRangeResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined) return encodeDeleteRangeResponse({ ...done, header });
+      if (done.previous === undefined) return encodeMessage(DeleteRangeResultSchema, { ...done, header });
       return this.#buildWhenRoom(
         call,
         hold,
-        { responseDeleteRange: done },
+        { case: "responseDeleteRange", value: done },
         encodeDeletionInSteps(done, header),
       );
     };
@@ -158,7 +168,7 @@ export class Kv {
     const ms = estimateMs();
     if (ms === Number.POSITIVE_INFINITY)
       return this.#reject(call, { kind: "txn", request }, COMPARES_TOO_MANY_KEYS);
-    if (this.#computeResponseBytes({ requestTxn: request }) > RESPONSE_BYTES_MAX)
+    if (this.#computeResponseBytes({ case: "requestTxn", value: request }) > RESPONSE_BYTES_MAX)
       return this.#reject(call, { kind: "txn", request }, RESPONSE_TOO_LARGE);
     if (!isReadOnly)
       return this.#write(
@@ -179,7 +189,7 @@ export class Kv {
     );
   }
 
-  #computeResponseBytes(op: Partial<RequestOp>): number {
+  #computeResponseBytes(op: RequestOp["request"]): number {
     return this.#node.machine.kv.startSizeEstimate().addOp(op).bytes;
   }
 
@@ -200,7 +210,8 @@ export class Kv {
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       const found = machine.kv.openRange(request);
       const header = this.#context.headers.fill(found.header);
-      const whole = found.rest === undefined ? encodeRangeResponse({ ...found, header }) : undefined;
+      const whole =
+        found.rest === undefined ? encodeMessage(RangeResultSchema, { ...found, header }) : undefined;
       const bytes = whole?.length ?? this.#estimateRangeBytes(request, call);
       if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
       if (whole !== undefined) return whole;
@@ -225,14 +236,18 @@ export class Kv {
   #estimateRangeBytes(request: RangeRequest, call: ServerCall): number {
     const { kv } = this.#node.machine;
     let { bytes } = kv.startSizeEstimate().addRange(request);
-    if (bytes > WHOLE_RANGE_BYTES && call.startParts !== undefined && request.sortTarget !== SortTarget.value)
+    if (
+      bytes > WHOLE_RANGE_BYTES &&
+      call.startParts !== undefined &&
+      request.sortTarget !== RangeRequest_SortTarget.VALUE
+    )
       bytes = WHOLE_RANGE_BYTES + kv.count(decodeKeyRange(request.key, request.rangeEnd)) * KEY_BYTES;
     return Math.min(bytes, RESPONSE_BYTES_MAX);
   }
 
   #readTxn(request: TxnRequest, call: ServerCall): EncodedResponse {
     const size = (): number =>
-      Math.min(this.#computeResponseBytes({ requestTxn: request }), RESPONSE_BYTES_MAX);
+      Math.min(this.#computeResponseBytes({ case: "requestTxn", value: request }), RESPONSE_BYTES_MAX);
     const read = (caller: AuthCaller): EncodedResponse => {
       const { machine } = this.#node;
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "txn", request });
@@ -250,17 +265,19 @@ export class Kv {
     );
   }
 
-  *#readAndEncodeTxn(steps: Steps<TxnResponse>): Steps<EncodedMessage> {
+  *#readAndEncodeTxn(steps: Steps<TxnResult>): Steps<EncodedMessage> {
     const done = yield* steps;
     const header = this.#context.headers.fill(done.header);
-    return isShortTxn(done) ? encodeTxnResponse({ ...done, header }) : yield* encodeTxnInSteps(done, header);
+    return isShortTxn(done)
+      ? encodeMessage(TxnResultSchema, { ...done, header })
+      : yield* encodeTxnInSteps(done, header);
   }
 
-  #encodeAppliedTxn(done: TxnResponse, call: ServerCall, hold: CompactionHold): EncodedResponse {
+  #encodeAppliedTxn(done: TxnResult, call: ServerCall, hold: CompactionHold): EncodedResponse {
     const header = this.#context.headers.fill(done.header);
     return isShortTxn(done)
-      ? encodeTxnResponse({ ...done, header })
-      : this.#buildWhenRoom(call, hold, { responseTxn: done }, encodeTxnInSteps(done, header));
+      ? encodeMessage(TxnResultSchema, { ...done, header })
+      : this.#buildWhenRoom(call, hold, { case: "responseTxn", value: done }, encodeTxnInSteps(done, header));
   }
 
   /**
@@ -297,7 +314,7 @@ export class Kv {
   #buildWhenRoom(
     call: ServerCall,
     hold: CompactionHold,
-    op: Partial<ResponseOp>,
+    op: OpResult["response"],
     steps: Steps<Pieces>,
   ): EncodedResponse {
     const { bytes } = addUnread(hold.kv.startSizeEstimate(), op);
@@ -332,7 +349,8 @@ export class Kv {
 
 /** Whether all operations are serializable reads. This is also true for a transaction without operations. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
-  const reads = ({ requestRange }: RequestOp): boolean => requestRange?.serializable === true;
+  const reads = ({ request }: RequestOp): boolean =>
+    request.case === "requestRange" && request.value.serializable;
   return success.every(reads) && failure.every(reads);
 }
 
@@ -341,47 +359,8 @@ function andThen<T, R>(value: T | Promise<T>, use: (value: T) => R | Promise<R>)
   return value instanceof Promise ? value.then((known) => use(known)) : use(value);
 }
 
-/** All levels together may have this many times `--max-txn-ops` conditions and operations. */
-const NESTING_FACTOR = 128;
-
-const FIELD = { success: 2, failure: 3, requestTxn: 4 } as const;
-
-/**
- * Decodes a client's transaction, unless it has too many parts. `--max-txn-ops` is not enough, because it limits each
- * level separately and is checked after decoding, when a 2 MB request may already have become a million objects.
- * @throws RpcError tooManyOps; RefusedError malformed_message
- */
-function decodeBoundedTxn(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
-  let left = maxTxnOps * NESTING_FACTOR;
-  const countOne = (): void => {
-    left -= 1;
-    if (left < 0) throw RPC_ERRORS.tooManyOps;
-  };
-  const countTxn = (txn: Reader): void => {
-    while (txn.next()) {
-      countOne();
-      if (txn.field === FIELD.success || txn.field === FIELD.failure) countOp(txn.message("RequestOp"));
-      else txn.skip();
-    }
-  };
-  const countOp = (op: Reader): void => {
-    // An operation may repeat its request field. The decoder keeps only the last value but decodes them all, so count
-    // each.
-    for (let isRepeat = false; op.next(); isRepeat = true) {
-      if (isRepeat) countOne();
-      if (op.field === FIELD.requestTxn) countTxn(op.message("TxnRequest"));
-      else op.skip();
-    }
-  };
-  if (bytes.length > left) countTxn(new Reader(bytes, "TxnRequest"));
-  return decodeTxnRequest(bytes);
-}
-
 /** The size limit for a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
-
-const encodePart = (fields: Partial<RangeResponse>): Uint8Array =>
-  encodeRangeResponse(newRangeResponse(fields));
 
 /**
  * Serves a range that takes more than one step to read. A large range is read only as fast as the client receives it.
@@ -402,9 +381,9 @@ async function sendLongRange(
     if (length === undefined || call.startParts === undefined)
       return await hold.build(call, encodeRangeInSteps(found, header));
     if (length > MESSAGE_BYTES_MAX) throw RESPONSE_TOO_LARGE;
-    const first = encodePart({ header });
-    const last = encodePart({ more: found.more, count: found.count });
-    call.reservation?.settle(Math.min(found.count * KEY_BYTES, RESPONSE_BYTES_MAX));
+    const first = encodeMessage(RangeResultSchema, { header });
+    const last = encodeMessage(RangeResultSchema, { more: found.more, count: found.count });
+    call.reservation?.settle(Math.min(toNumber(found.count) * KEY_BYTES, RESPONSE_BYTES_MAX));
     hasStarted = true;
     const write = call.startParts(first.length + length + last.length);
     for (let part: Uint8Array | undefined = first; part !== undefined; part = await run(readNextPart(found)))
@@ -427,5 +406,5 @@ function* measureValues(found: OpenRange): Steps<number | undefined> {
 
 function* readNextPart({ kvs, rest }: OpenRange): Steps<Uint8Array | undefined> {
   while (kvs.length === 0 && rest?.next().done === false) yield;
-  return kvs.length === 0 ? undefined : encodePart({ kvs: kvs.splice(0) });
+  return kvs.length === 0 ? undefined : encodeMessage(RangeResultSchema, { kvs: kvs.splice(0) });
 }

@@ -1,16 +1,20 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
+import { create } from "@bufbuild/protobuf";
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import { checkRenewal } from "#etcd/state/permissions.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
 import {
   Lease,
   type LeaseGrantRequest,
+  LeaseGrantRequestSchema,
   type LeaseGrantResponse,
+  LeaseLeasesResponseSchema,
   type LeaseTimeToLiveRequest,
-  newLeaseTimeToLiveResponse,
-} from "#wire/proto/gen/rpc.ts";
+  LeaseTimeToLiveResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { type EncodedMessage, encodeWithList } from "#wire/proto/pieces.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
@@ -22,17 +26,17 @@ const ITEM_BYTES = 100;
 
 export function addLeaseService(table: MethodTable, context: V3Context): void {
   const { node, leases, authenticator, proposer } = context;
-  table.unary(table.withHeader(Lease.LeaseGrant), (request, call) => grantLease(context, request, call));
-  table.unary(table.withHeader(Lease.LeaseRevoke), (request, call) =>
+  table.unaryWithHeader(Lease.method.leaseGrant, (request, call) => grantLease(context, request, call));
+  table.unaryWithHeader(Lease.method.leaseRevoke, (request, call) =>
     proposer.propose("leaseRevoke", request, call),
   );
-  table.unary(Lease.LeaseTimeToLive, (request, call) => getTimeToLive(context, request, call), {
-    estimate: ({ id, keys }) => (keys ? estimateKeyBytes(context, id) : 0),
+  table.unary(Lease.method.leaseTimeToLive, (request, call) => getTimeToLive(context, request, call), {
+    estimate: ({ ID, keys }) => (keys ? estimateKeyBytes(context, ID) : 0),
   });
-  table.unary(Lease.LeaseLeases, (_request, call) => listLeases(context, call), {
+  table.unary(Lease.method.leaseLeases, (_request, call) => listLeases(context, call), {
     estimate: () => node.machine.lessor.size * ITEM_BYTES,
   });
-  table.bidiStream(Lease.LeaseKeepAlive, (stream) => {
+  table.bidiStream(Lease.method.leaseKeepAlive, (stream) => {
     const renewAsCaller = async (id: bigint): Promise<number> => {
       checkRenewal(node.machine, await authenticator.identifyCaller(stream.call), id);
       return leases.leaseKeepAlive(id);
@@ -49,12 +53,12 @@ export function addLeaseService(table: MethodTable, context: V3Context): void {
  */
 export function grantLease(
   { node, proposer }: V3Context,
-  { id: wanted, ttl }: LeaseGrantRequest,
+  { ID: wanted, TTL }: Pick<LeaseGrantRequest, "ID" | "TTL">,
   call: ServerCall,
 ): Promise<LeaseGrantResponse> {
   let id = wanted;
   while (id === 0n) id = BigInt.asUintN(63, node.nextRequestId());
-  return proposer.propose("leaseGrant", { ttl, id }, call);
+  return proposer.propose("leaseGrant", create(LeaseGrantRequestSchema, { ID: id, TTL }), call);
 }
 
 async function getTimeToLive(
@@ -66,15 +70,19 @@ async function getTimeToLive(
   const before = node.machine.auth.revision;
   const caller = await authenticator.requireUser(call);
   // Listing the keys of a lease requires read permission for each key.
-  if (request.keys) await call.lane.runInSlices(checkKeys(context, caller, [request.id]));
-  const { ttl, grantedTtl, keys } = await leases.leaseTimeToLive(request.id, request.keys);
+  if (request.keys) await call.lane.runInSlices(checkKeys(context, caller, [request.ID]));
+  const { ttl, grantedTtl, keys } = await leases.leaseTimeToLive(request.ID, request.keys);
   const { auth } = node.machine;
   if (request.keys && auth.isEnabled && auth.revision !== before) throw RPC_ERRORS.authOldRevision;
-  const { encodeResponse: encode } = Lease.LeaseTimeToLive;
-  const head = encode({ header: headers.fill(), id: request.id, ttl, grantedTtl, keys: [] });
+  const head = encodeMessage(LeaseTimeToLiveResponseSchema, {
+    header: headers.fill(),
+    ID: request.ID,
+    TTL: BigInt(ttl),
+    grantedTTL: BigInt(grantedTtl),
+  });
   if (keys.length === 0) return head;
   return call.lane.runInSlices(
-    encodeWithList(head, keys, (some) => encode(newLeaseTimeToLiveResponse({ keys: some }))),
+    encodeWithList(head, keys, (some) => encodeMessage(LeaseTimeToLiveResponseSchema, { keys: [...some] })),
   );
 }
 
@@ -83,10 +91,11 @@ async function listLeases(context: V3Context, call: ServerCall): Promise<Encoded
   const caller = await context.authenticator.requireUser(call);
   const ids = await call.lane.runInSlices(context.node.machine.lessor.list());
   await call.lane.runInSlices(checkKeys(context, caller, ids));
-  const { encodeResponse: encode } = Lease.LeaseLeases;
-  const head = encode({ header: context.headers.fill(), leases: [] });
+  const head = encodeMessage(LeaseLeasesResponseSchema, { header: context.headers.fill() });
   return call.lane.runInSlices(
-    encodeWithList(head, ids, (some) => encode({ header: undefined, leases: some.map((id) => ({ id })) })),
+    encodeWithList(head, ids, (some) =>
+      encodeMessage(LeaseLeasesResponseSchema, { leases: some.map((id) => ({ ID: id })) }),
+    ),
   );
 }
 

@@ -1,6 +1,7 @@
 /** `etcdserverpb.Maintenance`. Source: etcd `server/etcdserver/api/v3rpc/maintenance.go`. */
 
 import { createHash } from "node:crypto";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
 import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
@@ -8,21 +9,24 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import { Metrics } from "#lib/metrics.ts";
 import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
+import { toNumber } from "#wire/proto/codec.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import {
-  AlarmAction,
   type AlarmMember,
   type AlarmRequest,
+  AlarmRequest_AlarmAction,
   AlarmType,
   Maintenance,
-  newStatusResponse,
-  type SnapshotResponse,
+  type SnapshotResponseSchema,
   type StatusResponse,
-} from "#wire/proto/gen/rpc.ts";
+  StatusResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
 import { type PacedWriter, servePaced } from "./paced-writer.ts";
+
+type SnapshotPart = MessageInitShape<typeof SnapshotResponseSchema>;
 
 /** The maintenance service of etcd 3.5 and earlier does not translate these errors. */
 const UNTRANSLATED: ReadonlyMap<unknown, RpcError> = new Map([
@@ -55,7 +59,7 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
       throw is36() ? error : (UNTRANSLATED.get(error) ?? error);
     });
 
-  table.unary(table.withHeader(Maintenance.Alarm), async (request, call) => {
+  table.unaryWithHeader(Maintenance.method.alarm, async (request, call) => {
     checkAlarmRequest(request);
     await authenticator.requireUserSince36(call);
     return context.proposer.propose("alarm", request, call);
@@ -65,36 +69,38 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
     await authenticator.requireUserSince36(call);
     const { leader, machine } = node;
     const targetVersion = downgrades.downgradeTarget;
-    return newStatusResponse({
+    return create(StatusResponseSchema, {
       header: headers.fill(),
       version: node.serverVersion,
-      dbSize: machine.backend.size,
+      dbSize: BigInt(machine.backend.size),
       leader,
-      raftIndex: node.committed,
-      raftTerm: node.term,
-      raftAppliedIndex: node.applied,
+      raftIndex: BigInt(node.committed),
+      raftTerm: BigInt(node.term),
+      raftAppliedIndex: BigInt(node.applied),
       errors: [
         ...(leader === 0n ? [RPC_ERRORS.noLeader.message] : []),
-        ...machine.alarms.get(AlarmType.none).map(formatAlarm),
+        ...machine.alarms.get(AlarmType.NONE).map(formatAlarm),
       ],
-      dbSizeInUse: machine.backend.sizeInUse,
+      dbSizeInUse: BigInt(machine.backend.sizeInUse),
       isLearner: node.isLearner,
       ...(is36() && {
         storageVersion: getStorageVersion(node.clusterVersion),
-        dbSizeQuota: Number.isFinite(quotaBytes) ? quotaBytes : -1,
+        dbSizeQuota: Number.isFinite(quotaBytes)
+          ? BigInt(Math.min(quotaBytes, Number.MAX_SAFE_INTEGER))
+          : -1n,
         downgradeInfo: { enabled: targetVersion !== "", targetVersion },
       }),
     });
   };
-  table.unary(Maintenance.Status, status, { isForLearners: () => true });
+  table.unary(Maintenance.method.status, status, { isForLearners: () => true });
 
-  table.unary(Maintenance.Defragment, async (_request, call) => {
+  table.unary(Maintenance.method.defragment, async (_request, call) => {
     await requireRoot(call);
     await recordDuration(durations.defragment, () => database.defragment());
-    return { header: undefined };
+    return {};
   });
 
-  table.unary(Maintenance.Hash, async (_request, call) => {
+  table.unary(Maintenance.method.hash, async (_request, call) => {
     await requireRoot(call);
     const hash = await runRareWork(call, () =>
       recordDuration(durations.hash, () => database.hash(call.signal)),
@@ -102,30 +108,35 @@ export function addMaintenanceService(table: MethodTable, context: V3Context): v
     return { header: headers.fill(), hash };
   });
 
-  table.unary(Maintenance.HashKV, async (request, call) => {
+  table.unary(Maintenance.method.hashKV, async (request, call) => {
     await requireRoot(call);
     const { hash, compactRevision, revision, hashRevision } = await runRareWork(call, () =>
-      recordDuration(durations.hashKv, () => database.hashKv(request.revision, call.signal)),
+      recordDuration(durations.hashKv, () => database.hashKv(toNumber(request.revision), call.signal)),
     );
-    return { header: headers.at(revision), hash, compactRevision, hashRevision: is36() ? hashRevision : 0 };
+    return {
+      header: headers.at(revision),
+      hash,
+      compactRevision: BigInt(compactRevision),
+      hashRevision: is36() ? BigInt(hashRevision) : 0n,
+    };
   });
 
-  const snapshot = (_request: unknown, stream: ServerStream<never, SnapshotResponse>): void =>
+  const snapshot = (_request: unknown, stream: ServerStream<never, SnapshotPart>): void =>
     void servePaced(context, stream, async (writer) => {
       await requireRoot(stream.call);
       const version = is36() ? getStorageVersion(node.clusterVersion) : "";
       await recordDuration(durations.snapshot, () => sendSnapshot(context, writer, version));
     });
-  table.serverStream(Maintenance.Snapshot, snapshot, true);
+  table.serverStream(Maintenance.method.snapshot, snapshot, true);
 
-  table.unary(Maintenance.MoveLeader, async ({ targetId }, call) => {
+  table.unary(Maintenance.method.moveLeader, async ({ targetID }, call) => {
     await authenticator.requireRoot(call);
     if (!node.isLeader) throw RPC_ERRORS.notLeader;
-    await leadership.transferLeadership(targetId, call.signal);
-    return { header: undefined };
+    await leadership.transferLeadership(targetID, call.signal);
+    return {};
   });
 
-  table.unary(Maintenance.Downgrade, async ({ action, version }, call) => {
+  table.unary(Maintenance.method.downgrade, async ({ action, version }, call) => {
     await authenticator.requireRoot(call);
     const clusterVersion = await downgrades.downgrade(action, version);
     return { header: headers.fill(), version: clusterVersion };
@@ -146,16 +157,17 @@ async function recordDuration<T>(histogram: Histogram, run: () => Promise<T>): P
  * @throws RpcError invalidAlarm
  */
 function checkAlarmRequest({ action, alarm }: AlarmRequest): void {
-  const isKnown = alarm >= AlarmType.none && alarm <= AlarmType.corrupt;
-  if (action < AlarmAction.get || action > AlarmAction.deactivate) throw RPC_ERRORS.invalidAlarm;
-  if (action === AlarmAction.activate && !isKnown) throw RPC_ERRORS.invalidAlarm;
+  const isKnown = alarm >= AlarmType.NONE && alarm <= AlarmType.CORRUPT;
+  if (action < AlarmRequest_AlarmAction.GET || action > AlarmRequest_AlarmAction.DEACTIVATE)
+    throw RPC_ERRORS.invalidAlarm;
+  if (action === AlarmRequest_AlarmAction.ACTIVATE && !isKnown) throw RPC_ERRORS.invalidAlarm;
 }
 
 /** Formats an alarm like gogo/protobuf, which omits unset fields and ends each field with a space. */
-function formatAlarm({ memberId, alarm }: AlarmMember): string {
-  const id = memberId === 0n ? "" : `memberID:${memberId} `;
+function formatAlarm({ memberID, alarm }: AlarmMember): string {
+  const id = memberID === 0n ? "" : `memberID:${memberID} `;
   const name =
-    alarm === AlarmType.nospace ? "NOSPACE" : alarm === AlarmType.corrupt ? "CORRUPT" : String(alarm);
+    alarm === AlarmType.NOSPACE ? "NOSPACE" : alarm === AlarmType.CORRUPT ? "CORRUPT" : String(alarm);
   return `${id}alarm:${name} `;
 }
 
@@ -170,7 +182,7 @@ const BLOB_BYTES = 32 * 1024;
  */
 async function sendSnapshot(
   { database, logger }: V3Context,
-  writer: PacedWriter<SnapshotResponse>,
+  writer: PacedWriter<SnapshotPart>,
   version: string,
 ): Promise<void> {
   const { call } = writer;
@@ -183,14 +195,14 @@ async function sendSnapshot(
       if (!call.lane.takeTurn()) await call.lane.nextTurn();
       sent += blob.length;
       hash.update(blob);
-      if (!(await writer.send({ header: undefined, remainingBytes: size - sent, blob, version }))) return;
+      if (!(await writer.send({ remainingBytes: BigInt(size - sent), blob, version }))) return;
     }
     const digest = hash.digest();
     logger.info(
       { "total-bytes": size, "checksum-size": digest.length },
       "sending database sha256 checksum to client",
     );
-    if (!(await writer.send({ header: undefined, remainingBytes: 0, blob: digest, version }))) return;
+    if (!(await writer.send({ blob: digest, version }))) return;
     logger.info({ "total-bytes": size }, "successfully sent database snapshot to client");
   } catch (error) {
     logger.warn({ error }, "failed to send database snapshot to client");

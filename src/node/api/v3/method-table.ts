@@ -1,32 +1,44 @@
 /** Binds the generated methods to their handlers, and runs the call checks before each handler. */
 
 import {
+  create,
+  type DescMessage,
+  type DescMethodBiDiStreaming,
+  type DescMethodServerStreaming,
+  type DescMethodUnary,
+  type Message,
+  type MessageInitShape,
+  type MessageShape,
+} from "@bufbuild/protobuf";
+import {
   bidiStream,
+  type Decode,
   type Method,
   type ServerCall,
   type ServerStream,
   serverStream,
   unary,
 } from "#wire/grpc/service.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { type EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
-import type { RpcMethod, RpcType } from "#wire/proto/rpc-method.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
+import { decodeRequest } from "./decode-request.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 
-/** The part of a generated method that a server needs. */
-export type ServerMethod<Request, Response, Type extends RpcType = "unary"> = Pick<
-  RpcMethod<Request, Response, Type>,
-  "path" | "type" | "decodeRequest" | "encodeResponse"
->;
-
-type HandlerResult<Response> = Response | EncodedMessage | Promise<Response | EncodedMessage>;
+type Handler<I extends DescMessage, Response> = (
+  request: MessageShape<I>,
+  call: ServerCall,
+) => Response | EncodedMessage | Promise<Response | EncodedMessage>;
 
 interface UnaryOptions<Request> {
   /** Selects the requests that a learner may serve. */
   readonly isForLearners?: (request: Request) => boolean;
   /** The bytes to reserve before the handler runs. The default is the size of the method's last response. */
   readonly estimate?: (request: Request) => number;
+  /** Replaces `decodeRequest` for a request that needs other limits. */
+  readonly decode?: Decode<Request>;
 }
 
 export class MethodTable {
@@ -39,55 +51,79 @@ export class MethodTable {
     this.#headers = headers;
   }
 
-  /**
-   * Wraps a method so that its response header is filled in during encoding. Doing that in the handler would cost a
-   * promise per call.
-   */
-  withHeader<Q, R extends { readonly header: ResponseHeader | undefined }>(
-    method: ServerMethod<Q, R>,
-  ): ServerMethod<Q, R> {
-    return {
-      ...method,
-      encodeResponse: (response) =>
-        method.encodeResponse({ ...response, header: this.#headers.fill(response.header) }),
-    };
+  /** Adds a unary method. @param handler Should encode the response itself if it may be long. */
+  unary<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    handler: Handler<I, MessageInitShape<O>>,
+    options: UnaryOptions<MessageShape<I>> = {},
+  ): void {
+    this.#addUnary(method, (response) => encodeMessage(method.output, response), handler, options);
   }
 
-  /** Adds a unary method. @param handler Should encode the response itself if it may be long. */
-  unary<Request, Response>(
-    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response>,
-    handler: (request: Request, call: ServerCall) => HandlerResult<NoInfer<Response>>,
-    { isForLearners, estimate }: UnaryOptions<Request> = {},
+  /**
+   * Adds a unary method whose response header is filled in during encoding. Doing that in the handler would cost a
+   * promise per call.
+   */
+  unaryWithHeader<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    handler: Handler<I, MessageInitShape<O>>,
+    options: UnaryOptions<MessageShape<I>> = {},
+  ): void {
+    const encode = (response: MessageInitShape<O>): Uint8Array => {
+      const message: Message & { header?: ResponseHeader } = create(method.output, response);
+      const header = this.#headers.fill(message.header);
+      return encodeMessage<DescMessage>(method.output, { ...message, header });
+    };
+    this.#addUnary(method, encode, handler, options);
+  }
+
+  #addUnary<I extends DescMessage, Response>(
+    method: DescMethodUnary<I>,
+    encodeResponse: (response: Response) => Uint8Array,
+    handler: Handler<I, Response>,
+    {
+      isForLearners,
+      estimate,
+      decode = (bytes) => decodeRequest(method.input, bytes),
+    }: UnaryOptions<MessageShape<I>>,
   ): void {
     const encode = (response: Response | EncodedMessage): EncodedMessage =>
       response instanceof Uint8Array || response instanceof Pieces ? response : encodeResponse(response);
-    const checkAndHandle = (request: Request, call: ServerCall): HandlerResult<Response> => {
+    const checkAndHandle: Handler<I, Response> = (request, call) => {
       this.#checks.check(call, "unary", isForLearners?.(request) ?? false);
       return handler(request, call);
     };
-    this.methods.set(path, unary(decodeRequest, encode, checkAndHandle, estimate));
+    this.methods.set(getMethodPath(method), unary(decode, encode, checkAndHandle, estimate));
   }
 
-  serverStream<Request, Response>(
-    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response, "server_stream">,
-    handler: (request: Request, stream: ServerStream<never, Response>) => void,
+  serverStream<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodServerStreaming<I, O>,
+    handler: (request: MessageShape<I>, stream: ServerStream<never, MessageInitShape<O>>) => void,
     isForLearners = false,
   ): void {
-    const method = serverStream(decodeRequest, encodeResponse, (request, stream) => {
-      this.#checks.check(stream.call, "stream", isForLearners);
-      handler(request, stream);
-    });
-    this.methods.set(path, method);
+    const bound = serverStream(
+      (bytes) => decodeRequest(method.input, bytes),
+      (response: MessageInitShape<O>) => encodeMessage(method.output, response),
+      (request, stream) => {
+        this.#checks.check(stream.call, "stream", isForLearners);
+        handler(request, stream);
+      },
+    );
+    this.methods.set(getMethodPath(method), bound);
   }
 
-  bidiStream<Request, Response>(
-    { path, decodeRequest, encodeResponse }: ServerMethod<Request, Response, "bidi_stream">,
-    handler: (stream: ServerStream<Request, Response>) => void,
+  bidiStream<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodBiDiStreaming<I, O>,
+    handler: (stream: ServerStream<MessageShape<I>, MessageInitShape<O>>) => void,
   ): void {
-    const method = bidiStream(decodeRequest, encodeResponse, (stream) => {
-      this.#checks.check(stream.call, "stream", false);
-      handler(stream);
-    });
-    this.methods.set(path, method);
+    const bound = bidiStream(
+      (bytes) => decodeRequest(method.input, bytes),
+      (response: MessageInitShape<O>) => encodeMessage(method.output, response),
+      (stream) => {
+        this.#checks.check(stream.call, "stream", false);
+        handler(stream);
+      },
+    );
+    this.methods.set(getMethodPath(method), bound);
   }
 }

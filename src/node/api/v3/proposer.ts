@@ -4,12 +4,19 @@
  * (processInternalRaftRequestOnce), `server/etcdserver/api/v3rpc/quota.go`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
 import type { V3Command } from "#etcd/state/command.ts";
 import { checkProposal, needsCurrentAuthState } from "#etcd/state/permissions.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
-import { AlarmAction, AlarmType, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
+  AlarmType,
+  type RequestOp,
+  type TxnRequest,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -101,11 +108,14 @@ export class Proposer {
   /** Raises the NOSPACE alarm in the cluster, and then rejects the request. */
   async #rejectForSpace(): Promise<never> {
     try {
-      await this.#node.propose("alarm", {
-        action: AlarmAction.activate,
-        memberId: this.#node.memberId,
-        alarm: AlarmType.nospace,
-      });
+      await this.#node.propose(
+        "alarm",
+        create(AlarmRequestSchema, {
+          action: AlarmRequest_AlarmAction.ACTIVATE,
+          memberID: this.#node.memberId,
+          alarm: AlarmType.NOSPACE,
+        }),
+      );
     } catch (error) {
       // Ignore a failure, because the next rejected request tries to raise the alarm again.
       if (!(error instanceof RpcError)) throw error;
@@ -132,5 +142,5 @@ function readsRevisions({ success, failure }: TxnRequest): boolean {
   return success.some(readsRevision) || failure.some(readsRevision);
 }
 
-const readsRevision = ({ requestRange }: RequestOp): boolean =>
-  requestRange !== undefined && requestRange.revision !== 0;
+const readsRevision = ({ request }: RequestOp): boolean =>
+  request.case === "requestRange" && request.value.revision !== 0n;

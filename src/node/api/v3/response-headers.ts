@@ -1,9 +1,13 @@
 /** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
-import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+
+import { create } from "@bufbuild/protobuf";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { type ResponseHeader, ResponseHeaderSchema, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import type { V3Node } from "./v3-node.ts";
 
 export class ResponseHeaders {
   readonly #node: V3Node;
+  #encoded: { readonly revision: number; readonly term: number; readonly field: Uint8Array } | undefined;
 
   constructor(node: V3Node) {
     this.#node = node;
@@ -11,13 +15,30 @@ export class ResponseHeaders {
 
   /** Returns a header with the revision of `partial` if it has one, and with the current revision otherwise. */
   fill(partial?: ResponseHeader): ResponseHeader {
-    const revision = partial?.revision ?? 0;
-    return this.at(revision === 0 ? this.#node.machine.kv.revision : revision);
+    const revision = partial?.revision ?? 0n;
+    return this.at(revision === 0n ? this.#node.machine.kv.revision : revision);
   }
 
   /** @param revision 0 for a response that does not concern the keyspace. */
-  at(revision: number): ResponseHeader {
+  at(revision: number | bigint): ResponseHeader {
     const { clusterId, memberId, term } = this.#node;
-    return { clusterId, memberId, revision, raftTerm: term };
+    return create(ResponseHeaderSchema, {
+      clusterId,
+      memberId,
+      revision: BigInt(revision),
+      raftTerm: BigInt(term),
+    });
+  }
+
+  /** Returns the header field of a watch response. It is encoded once for all the watchers of an event. */
+  encodeForWatch(revision: number): Uint8Array {
+    const { term } = this.#node;
+    if (this.#encoded?.revision !== revision || this.#encoded.term !== term)
+      this.#encoded = {
+        revision,
+        term,
+        field: encodeMessage(WatchResponseSchema, { header: this.at(revision) }),
+      };
+    return this.#encoded.field;
   }
 }

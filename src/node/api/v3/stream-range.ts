@@ -3,13 +3,19 @@
  * when its client has room. Source: etcd 3.7 `server/etcdserver/v3_server.go`, `server/etcdserver/api/v3rpc/key.go`.
  */
 
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import { isFiltered } from "#etcd/state/mvcc/range.ts";
 import { PART_BYTES, RangeCursor } from "#etcd/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#etcd/state/mvcc/txn-check.ts";
 import { checkProposal } from "#etcd/state/permissions.ts";
 import { runScheduled } from "#lib/run-scheduled.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
-import { type RangeRequest, type RangeStreamResponse, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
+import { type RangeStreamResultSchema } from "#wire/proto/gen/results_pb.ts";
+import {
+  type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import { servePaced } from "./paced-writer.ts";
@@ -21,7 +27,7 @@ const REVISION_FILTERS = new RpcError(Code.unimplemented, "RangeStream does not 
 export function streamRange(
   context: V3Context,
   request: RangeRequest,
-  stream: ServerStream<never, RangeStreamResponse>,
+  stream: ServerStream<never, MessageInitShape<typeof RangeStreamResultSchema>>,
 ): Promise<void> {
   const { node, authenticator, headers } = context;
   return servePaced(context, stream, async (writer) => {
@@ -50,6 +56,7 @@ function checkStreamRequest(request: RangeRequest): void {
   checkRangeRequest(request, () => true);
   // etcd accepts another sort target if no order is set, but then sorts each message separately, which repeats or skips
   // keys. We reject that too.
-  if (sortOrder === SortOrder.descend || sortTarget !== SortTarget.key) throw CUSTOM_ORDER;
+  if (sortOrder === RangeRequest_SortOrder.DESCEND || sortTarget !== RangeRequest_SortTarget.KEY)
+    throw CUSTOM_ORDER;
   if (isFiltered(request)) throw REVISION_FILTERS;
 }

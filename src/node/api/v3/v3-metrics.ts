@@ -6,7 +6,7 @@
 
 import { Metrics } from "#lib/metrics.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { AlarmType } from "#wire/proto/gen/rpc.ts";
+import { AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import type { V3Context } from "./context.ts";
 import type { V3Node } from "./v3-node.ts";
 
@@ -34,9 +34,9 @@ function registerSince36(metrics: Metrics, node: V3Node): void {
     "debugging_server_alarms",
     "1 for each active alarm of each member.",
     () =>
-      since36(node.machine.alarms.get(AlarmType.none)).map(({ alarm, memberId }) => [
-        alarm === AlarmType.nospace ? "NOSPACE" : "CORRUPT",
-        memberId.toString(16),
+      since36(node.machine.alarms.get(AlarmType.NONE)).map(({ alarm, memberID }) => [
+        alarm === AlarmType.NOSPACE ? "NOSPACE" : "CORRUPT",
+        memberID.toString(16),
         1,
       ]),
     ["alarm_type", "server_id"],

@@ -1,6 +1,6 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 
-import { Auth } from "#wire/proto/gen/rpc.ts";
+import { Auth } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
@@ -11,7 +11,7 @@ export const authStatus = command({
   async run(session, args) {
     if (args.length > 0) rejectArguments("auth status command does not accept any arguments");
     await session.callAndPrint(
-      Auth.AuthStatus,
+      Auth.method.authStatus,
       {},
       {
         simple: ({ enabled, authRevision }) =>
@@ -27,12 +27,12 @@ export const authEnable = command({
   async run(session, args) {
     if (args.length > 0) rejectArguments("auth enable command does not accept any arguments");
     try {
-      await session.call(Auth.AuthEnable, {});
+      await session.call(Auth.method.authEnable, {});
     } catch (error) {
       if (!(error instanceof RpcError) || error.message !== RPC_ERRORS.rootRoleNotExist.message) throw error;
-      await session.call(Auth.RoleAdd, { name: "root" });
-      await session.call(Auth.UserGrantRole, { user: "root", role: "root" });
-      await session.call(Auth.AuthEnable, {});
+      await session.call(Auth.method.roleAdd, { name: "root" });
+      await session.call(Auth.method.userGrantRole, { user: "root", role: "root" });
+      await session.call(Auth.method.authEnable, {});
     }
     write("Authentication Enabled\n");
   },
@@ -42,7 +42,7 @@ export const authDisable = command({
   usage: "disable",
   async run(session, args) {
     if (args.length > 0) rejectArguments("auth disable command does not accept any arguments");
-    await session.call(Auth.AuthDisable, {});
+    await session.call(Auth.method.authDisable, {});
     write("Authentication Disabled\n");
   },
 });

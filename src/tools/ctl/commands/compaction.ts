@@ -3,7 +3,7 @@
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
-import { KV, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";
@@ -14,14 +14,14 @@ export const compaction = command({
   flags: { physical: boolean("wait until the old revisions are removed from the database") },
   async run(session, args, { physical }) {
     const revision = parseRevision(getSingleArgument(args, "compaction command needs 1 argument"));
-    await session.call(KV.Compact, newCompactionRequest({ revision, physical }));
+    await session.call(KV.method.compact, { revision, physical });
     write(`compacted revision ${revision}\n`);
   },
 });
 
-function parseRevision(text: string): number {
+function parseRevision(text: string): bigint {
   try {
-    return parseGoDecimal(text);
+    return BigInt(parseGoDecimal(text));
   } catch (error) {
     throw new CtlError(ExitCode.error, getErrorMessage(error));
   }

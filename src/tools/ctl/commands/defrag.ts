@@ -3,7 +3,7 @@
 import { boolean, text } from "#lib/flags/flags.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { listEndpoints } from "../connection/endpoints.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
@@ -28,7 +28,10 @@ export const defrag = command({
       const formatElapsed = (end = ""): string =>
         printsAs36(session.values) ? `. took ${formatGoDuration(performance.now() - begin)}${end}` : "";
       try {
-        await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
+        await withProgress(
+          `defragmenting ${endpoint}`,
+          client.call(Maintenance.method.defragment, {}, options),
+        );
         write(`Finished defragmenting etcd member[${endpoint}]${formatElapsed()}\n`);
       } catch (error) {
         process.stderr.write(

@@ -1,7 +1,8 @@
 /** `del`: removes a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/del_command.go`. */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { type DeleteRangeRequest, KV, newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { type DeleteRangeRequestSchema, KV } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";
@@ -19,7 +20,7 @@ export const del = command({
   more: "Two arguments delete the whole range from key up to, but not including, range_end.",
   flags: DEL_FLAGS,
   async run(session, args, flags) {
-    await session.callAndPrint(KV.DeleteRange, buildDelRequest(args, flags), DEL);
+    await session.callAndPrint(KV.method.deleteRange, buildDelRequest(args, flags), DEL);
   },
 });
 
@@ -27,8 +28,8 @@ export const del = command({
 export function buildDelRequest(
   args: readonly string[],
   flags: FlagValues<typeof DEL_FLAGS>,
-): DeleteRangeRequest {
+): MessageInitShape<typeof DeleteRangeRequestSchema> {
   if (args.length === 0 || args.length > 2)
     rejectArguments("del command needs one argument as key and an optional argument as range_end");
-  return newDeleteRangeRequest({ ...parseKeyRange(args, flags), prevKv: flags.prevKv });
+  return { ...parseKeyRange(args, flags), prevKv: flags.prevKv };
 }

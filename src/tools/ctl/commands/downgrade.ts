@@ -1,9 +1,19 @@
 /** `downgrade …`: lowers the cluster version. Source: etcd `etcdctl/ctlv3/command/downgrade_command.go`. */
 
-import { DowngradeAction, type DowngradeResponse, Maintenance } from "#wire/proto/gen/rpc.ts";
+import {
+  DowngradeRequest_DowngradeAction,
+  type DowngradeResponse,
+  Maintenance,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import type { CtlSession } from "../session.ts";
+
+const ACTIONS = {
+  validate: DowngradeRequest_DowngradeAction.VALIDATE,
+  enable: DowngradeRequest_DowngradeAction.ENABLE,
+  cancel: DowngradeRequest_DowngradeAction.CANCEL,
+};
 
 export const downgradeValidate = command({
   usage: "validate <TARGET_VERSION>",
@@ -21,14 +31,10 @@ export const downgradeCancel = command({
   run: async (session) => downgrade(session, "cancel", ""),
 });
 
-async function downgrade(
-  session: CtlSession,
-  action: keyof typeof DowngradeAction,
-  version: string,
-): Promise<void> {
+async function downgrade(session: CtlSession, action: keyof typeof ACTIONS, version: string): Promise<void> {
   const simple = (response: DowngradeResponse) =>
     `Downgrade ${action} success, cluster version ${response.version}\n`;
-  await session.callAndPrint(Maintenance.Downgrade, { action: DowngradeAction[action], version }, { simple });
+  await session.callAndPrint(Maintenance.method.downgrade, { action: ACTIONS[action], version }, { simple });
 }
 
 /** Returns the target version, which must be the only argument. @throws CtlError */

@@ -1,9 +1,11 @@
 /** `elect`: campaigns in an election or observes it. Source: etcd `etcdctl/ctlv3/command/elect_command.go`. */
 
+import { create } from "@bufbuild/protobuf";
+import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, withShort } from "#lib/flags/flags.ts";
-import { Election } from "#wire/proto/gen/election.ts";
-import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { RangeResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
@@ -11,8 +13,8 @@ import { GET } from "../printers/keys.ts";
 import type { CtlSession } from "../session.ts";
 
 // A retry is safe here, because the same lease means the same candidate.
-const CAMPAIGN = { ...Election.Campaign, isRepeatable: true };
-const RESIGN = { ...Election.Resign, isRepeatable: true };
+const CAMPAIGN = { ...Election.method.campaign, idempotency: MethodOptions_IdempotencyLevel.IDEMPOTENT };
+const RESIGN = { ...Election.method.resign, idempotency: MethodOptions_IdempotencyLevel.IDEMPOTENT };
 const TTL_SECONDS = 60;
 
 export const elect = command({
@@ -35,11 +37,11 @@ async function observe(session: CtlSession, name: Uint8Array): Promise<void> {
   const client = await session.client();
   const signal = session.trapInterrupts();
   try {
-    const stream = await client.stream(Election.Observe, { signal });
+    const stream = await client.stream(Election.method.observe, { signal });
     stream.write({ name });
     stream.end();
     for await (const { header, kv } of stream)
-      session.print(GET, newRangeResponse({ header, kvs: kv === undefined ? [] : [kv] }));
+      session.print(GET, create(RangeResponseSchema, { header, kvs: kv === undefined ? [] : [kv] }));
   } catch (error) {
     if (!signal.aborted) throw error;
   }

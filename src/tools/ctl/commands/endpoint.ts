@@ -3,12 +3,13 @@
  * `etcdctl/ctlv2/command/cluster_health.go@v3.4.23`.
  */
 
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { KV, Maintenance, type Member, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { KV, Maintenance, type Member } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { RpcMethod } from "#wire/proto/rpc-method.ts";
@@ -61,13 +62,13 @@ async function checkHealth(session: CtlSession, endpoint: string): Promise<Endpo
   const begin = performance.now();
   const client = await session.open(endpoint).catch(formatCtlError);
   if (typeof client === "string") return { endpoint, took: "", error: client };
-  const read = client.call(KV.Range, newRangeRequest({ key: utf8Encode("health") }), session);
+  const read = client.call(KV.method.range, { key: utf8Encode("health") }, session);
   const error = await read.then(() => "", formatCtlError);
   const took = formatGoDuration(performance.now() - begin);
   // A member denies permission only after a quorum read, so that error also proves health.
   if (error !== "" && error !== RPC_ERRORS.permissionDenied.message) return { endpoint, took, error };
   try {
-    const { alarms } = await client.call(Maintenance.Alarm, LIST_ALARMS, session);
+    const { alarms } = await client.call(Maintenance.method.alarm, LIST_ALARMS, session);
     const names = alarms.map((each) => `${getAlarmName(each)} `).join("");
     return { endpoint, took, error: names && `Active Alarm(s): ${names}` };
   } catch {
@@ -92,17 +93,17 @@ export const clusterHealth = command({
 /** Checks a member through the first of its client URLs that answers. The lines begin as in etcdctl 2. */
 async function checkMember(
   session: CtlSession,
-  { id, clientUrls, isLearner }: Member,
+  { ID: id, clientURLs, isLearner }: Member,
 ): Promise<{ readonly isHealthy: boolean; readonly line: string }> {
   const report = (state: "healthy" | "unhealthy" | "unreachable", why: string) => ({
     isHealthy: state === "healthy",
     line: `member ${formatId(id)} is ${state}: ${why}`,
   });
-  if (clientUrls.length === 0) return report("unreachable", "no available published client urls");
+  if (clientURLs.length === 0) return report("unreachable", "no available published client urls");
   const client = await session.client();
-  for (const endpoint of clientUrls) {
+  for (const endpoint of clientURLs) {
     const options = { timeoutMs: session.timeoutMs, endpoint };
-    const status = await client.call(Maintenance.Status, {}, options).catch(formatCtlError);
+    const status = await client.call(Maintenance.method.status, {}, options).catch(formatCtlError);
     // With a URL such as localhost, another member may answer.
     if (typeof status === "string" || status.header?.memberId !== id) continue;
     // A learner rejects quorum reads, so its own status has to do.
@@ -110,7 +111,7 @@ async function checkMember(
     if (error === "") return report("healthy", `got healthy result from ${endpoint}`);
     return report("unhealthy", `got unhealthy result from ${endpoint} (${error.trim()})`);
   }
-  return report("unreachable", `[${clientUrls.join(" ")}] are all unreachable`);
+  return report("unreachable", `[${clientURLs.join(" ")}] are all unreachable`);
 }
 
 export const endpointStatus = command({
@@ -120,7 +121,7 @@ export const endpointStatus = command({
     "index, errors. Members of 3.6 or later add storage version, space in use, quota and downgrade; see --write-out=table.",
   flags: { cluster: CLUSTER },
   async run(session, _args, { cluster }) {
-    const { results, failed } = await callEach(session, cluster, "status", Maintenance.Status, {});
+    const { results, failed } = await callEach(session, cluster, "status", Maintenance.method.status, {});
     const isNew = results.some(({ downgradeInfo }) => downgradeInfo !== undefined);
     session.print(statusFormats(printsAs36(session.values, isNew)), results);
     if (failed.length > 0) throw new CtlError(ExitCode.error, "", await collectHints(session, failed));
@@ -132,10 +133,10 @@ export const endpointHashKv = command({
   more: "Members with the same keys and history have the same hash, at the same --rev.",
   flags: { cluster: CLUSTER, rev: goDecimal("last revision to hash; 0 means the latest") },
   async run(session, _args, { cluster, rev }) {
-    const { results, failed } = await callEach(session, cluster, "hash", Maintenance.HashKV, {
-      revision: rev,
+    const { results, failed } = await callEach(session, cluster, "hash", Maintenance.method.hashKV, {
+      revision: BigInt(rev),
     });
-    const isNew = results.some(({ hashRevision }) => hashRevision !== 0);
+    const isNew = results.some(({ hashRevision }) => hashRevision !== 0n);
     session.print(hashFormats(printsAs36(session.values, isNew)), results);
     const last = failed.at(-1);
     if (last !== undefined)
@@ -144,15 +145,15 @@ export const endpointHashKv = command({
 });
 
 /** Calls the endpoints one at a time and prints each failure. */
-async function callEach<Q, R>(
+async function callEach<I extends DescMessage, O extends DescMessage>(
   session: CtlSession,
   isCluster: boolean,
   what: string,
-  method: RpcMethod<Q, R>,
-  request: Q,
+  method: RpcMethod<I, O>,
+  request: MessageInitShape<I>,
 ) {
   const client = await session.client();
-  const results: EndpointResult<R>[] = [];
+  const results: EndpointResult<MessageShape<O>>[] = [];
   const failed: FailedEndpoint[] = [];
   for (const endpoint of await listEndpoints(session, isCluster)) {
     try {

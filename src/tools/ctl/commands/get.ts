@@ -1,16 +1,17 @@
 /** `get`: prints a key or a range of keys. Source: etcd `etcdctl/ctlv3/command/get_command.go`. */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { boolean, type FlagValues, text, withChoices } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import {
   KV,
-  newRangeRequest,
-  RANGE_RESPONSE,
-  type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  type RangeRequestSchema,
   type RangeResponse,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+  RangeResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
@@ -38,14 +39,18 @@ export const GET_FLAGS = {
   stream: boolean("receive the keys in several messages; needs etcd 3.7 or quorate"),
 };
 
-const ORDERS = { "": SortOrder.none, ASCEND: SortOrder.ascend, DESCEND: SortOrder.descend };
+const ORDERS = {
+  "": RangeRequest_SortOrder.NONE,
+  ASCEND: RangeRequest_SortOrder.ASCEND,
+  DESCEND: RangeRequest_SortOrder.DESCEND,
+};
 const TARGETS = {
-  "": SortTarget.key,
-  KEY: SortTarget.key,
-  CREATE: SortTarget.create,
-  MODIFY: SortTarget.mod,
-  VALUE: SortTarget.value,
-  VERSION: SortTarget.version,
+  "": RangeRequest_SortTarget.KEY,
+  KEY: RangeRequest_SortTarget.KEY,
+  CREATE: RangeRequest_SortTarget.CREATE,
+  MODIFY: RangeRequest_SortTarget.MOD,
+  VALUE: RangeRequest_SortTarget.VALUE,
+  VERSION: RangeRequest_SortTarget.VERSION,
 };
 
 export const get = command({
@@ -55,7 +60,7 @@ export const get = command({
     const request = buildGetRequest(args, flags);
     const response = flags.stream
       ? await streamRange(session, request)
-      : await session.call(KV.Range, request);
+      : await session.call(KV.method.range, request);
     const { writeOut } = session.values;
     if (flags.countOnly && writeOut !== "fields")
       rejectArguments("--count-only is only for `--write-out=fields`");
@@ -69,17 +74,23 @@ export const get = command({
  * Reads a range as a stream and merges its messages, so that a failed stream prints no partial result.
  * @throws RpcError
  */
-async function streamRange(session: CtlSession, request: RangeRequest): Promise<RangeResponse> {
-  const stream = await (await session.client()).stream(KV.RangeStream, session);
+async function streamRange(
+  session: CtlSession,
+  request: MessageInitShape<typeof RangeRequestSchema>,
+): Promise<RangeResponse> {
+  const stream = await (await session.client()).stream(KV.method.rangeStream, session);
   stream.write(request);
   stream.end();
   const parts: RangeResponse[] = [];
-  for await (const { rangeResponse = RANGE_RESPONSE } of stream) parts.push(rangeResponse);
-  return { ...RANGE_RESPONSE, ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
+  for await (const { rangeResponse = create(RangeResponseSchema) } of stream) parts.push(rangeResponse);
+  return { ...create(RangeResponseSchema), ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) };
 }
 
 /** Builds the request from the arguments and flags. @throws CtlError */
-export function buildGetRequest(args: readonly string[], flags: FlagValues<typeof GET_FLAGS>): RangeRequest {
+export function buildGetRequest(
+  args: readonly string[],
+  flags: FlagValues<typeof GET_FLAGS>,
+): MessageInitShape<typeof RangeRequestSchema> {
   if (args.length === 0)
     rejectArguments(
       "get command needs one argument as key and an optional argument as range_end",
@@ -89,24 +100,24 @@ export function buildGetRequest(args: readonly string[], flags: FlagValues<typeo
   const range = parseKeyRange(args, flags);
   if (keysOnly && countOnly)
     rejectArguments("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
-  return newRangeRequest({
+  return {
     ...range,
     serializable: isSerializable(consistency),
-    limit: flags.limit,
-    revision: Math.max(0, flags.rev),
+    limit: BigInt(flags.limit),
+    revision: BigInt(Math.max(0, flags.rev)),
     sortOrder: parseSortOption(ORDERS, flags.order, "order"),
     sortTarget: parseSortOption(TARGETS, flags.sortBy, "target"),
-    minModRevision: flags.minModRev,
-    maxModRevision: flags.maxModRev,
-    minCreateRevision: flags.minCreateRev,
-    maxCreateRevision: flags.maxCreateRev,
+    minModRevision: BigInt(flags.minModRev),
+    maxModRevision: BigInt(flags.maxModRev),
+    minCreateRevision: BigInt(flags.minCreateRev),
+    maxCreateRevision: BigInt(flags.maxCreateRev),
     keysOnly,
     countOnly,
-  });
+  };
 }
 
 /** Looks up the value of `--order` or `--sort-by`, ignoring case. @throws CtlError */
-function parseSortOption(table: Readonly<Record<string, number>>, given: string, what: string): number {
+function parseSortOption<T>(table: Readonly<Record<string, T>>, given: string, what: string): T {
   const found = Object.hasOwn(table, given.toUpperCase()) ? table[given.toUpperCase()] : undefined;
   if (found !== undefined) return found;
   const hint = `one of ${Object.keys(table)

@@ -8,7 +8,8 @@ import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import { canReopen } from "#wire/client/retry-call.ts";
-import { Lease, type LeaseKeepAliveResponse, newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Lease, type LeaseKeepAliveResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument, rejectArguments } from "../exit.ts";
 import { parseLeaseId } from "../hex-ids.ts";
@@ -19,14 +20,14 @@ import { jsonBytes, jsonList, withHeader } from "../printers/json.ts";
 
 const formatLeaseId = (id: bigint): string => id.toString(16).padStart(16, "0");
 
-function leaseFields(response: LeaseKeepAliveResponse): FieldLine[] {
-  return [...headerFields(response), idField("ID", response.id, 16), field("TTL", response.ttl)];
+function leaseFields(response: Pick<LeaseKeepAliveResponse, "header" | "ID" | "TTL">): FieldLine[] {
+  return [...headerFields(response), idField("ID", response.ID, 16), field("TTL", response.TTL)];
 }
 
-const GRANTED = responseFormats(Lease.LeaseGrant, {
-  simple: ({ id, ttl }) => `lease ${formatLeaseId(id)} granted with TTL(${ttl}s)\n`,
+const GRANTED = responseFormats(Lease.method.leaseGrant, {
+  simple: ({ ID, TTL }) => `lease ${formatLeaseId(ID)} granted with TTL(${TTL}s)\n`,
   json: (response) =>
-    withHeader(response, { ID: response.id, TTL: response.ttl, Error: toGoJsonString(response.error) }),
+    withHeader(response, { ID: response.ID, TTL: response.TTL, Error: toGoJsonString(response.error) }),
   fields: leaseFields,
 });
 
@@ -36,7 +37,7 @@ export const leaseGrant = command({
   async run(session, args) {
     const ttl = parseTtl(getSingleArgument(args, "lease grant command needs TTL argument"));
     await session
-      .callAndPrint(Lease.LeaseGrant, newLeaseGrantRequest({ ttl }), GRANTED)
+      .callAndPrint(Lease.method.leaseGrant, { TTL: ttl }, GRANTED)
       .catch(failWith(ExitCode.error, (why) => `failed to grant lease (${why})`));
   },
 });
@@ -47,7 +48,7 @@ export const leaseRevoke = command({
   async run(session, args) {
     const id = parseLeaseId(getSingleArgument(args, "lease revoke command needs 1 argument"));
     await session
-      .callAndPrint(Lease.LeaseRevoke, { id }, confirmation(`lease ${formatLeaseId(id)} revoked`))
+      .callAndPrint(Lease.method.leaseRevoke, { ID: id }, confirmation(`lease ${formatLeaseId(id)} revoked`))
       .catch(failWith(ExitCode.error, (why) => `failed to revoke lease (${why})`));
   },
 });
@@ -57,62 +58,62 @@ export const leaseTimeToLive = command({
   flags: { keys: boolean("also print the lease's keys") },
   async run(session, args, flags) {
     const given = getSingleArgument(args, "lease timetolive command needs lease ID as argument");
-    const formats = responseFormats(Lease.LeaseTimeToLive, {
-      simple({ id, ttl, grantedTtl, keys }) {
-        if (grantedTtl === 0 && ttl === -1) return `lease ${formatLeaseId(id)} already expired\n`;
+    const formats = responseFormats(Lease.method.leaseTimeToLive, {
+      simple({ ID: id, TTL, grantedTTL, keys }) {
+        if (grantedTTL === 0n && TTL === -1n) return `lease ${formatLeaseId(id)} already expired\n`;
         const attached = flags.keys
           ? `, attached keys([${keys.map((key) => decodeRawText(key)).join(" ")}])`
           : "";
-        return `lease ${formatLeaseId(id)} granted with TTL(${grantedTtl}s), remaining(${ttl}s)${attached}\n`;
+        return `lease ${formatLeaseId(id)} granted with TTL(${grantedTTL}s), remaining(${TTL}s)${attached}\n`;
       },
       json(response) {
         const keys = response.keys.length === 0 ? "null" : jsonList(response.keys.map(jsonBytes));
         return withHeader(response, {
-          id: response.id,
-          ttl: response.ttl,
-          "granted-ttl": response.grantedTtl,
+          id: response.ID,
+          ttl: response.TTL,
+          "granted-ttl": response.grantedTTL,
           keys,
         });
       },
       fields: (response) => [
         ...leaseFields(response),
-        field("GrantedTTL", response.grantedTtl),
+        field("GrantedTTL", response.grantedTTL),
         ...response.keys.map((key) => bytesField("Key", key)),
       ],
     });
     await session
-      .callAndPrint(Lease.LeaseTimeToLive, { id: parseLeaseId(given), keys: flags.keys }, formats)
+      .callAndPrint(Lease.method.leaseTimeToLive, { ID: parseLeaseId(given), keys: flags.keys }, formats)
       .catch(failWith(ExitCode.badConnection));
   },
 });
 
-const LEASES = responseFormats(Lease.LeaseLeases, {
+const LEASES = responseFormats(Lease.method.leaseLeases, {
   simple: ({ leases }) =>
-    `found ${leases.length} leases\n${leases.map(({ id }) => `${formatLeaseId(id)}\n`).join("")}`,
+    `found ${leases.length} leases\n${leases.map(({ ID }) => `${formatLeaseId(ID)}\n`).join("")}`,
   json: (response) =>
-    withHeader(response, { leases: jsonList(response.leases.map(({ id }) => `{"id":${id}}`)) }),
+    withHeader(response, { leases: jsonList(response.leases.map(({ ID }) => `{"id":${ID}}`)) }),
   fields: (response) => [
     ...headerFields(response),
-    ...response.leases.map(({ id }) => idField("ID", id, 16)),
+    ...response.leases.map(({ ID }) => idField("ID", ID, 16)),
   ],
 });
 
 export const leaseList = command({
   usage: "list",
   run: (session) =>
-    session.callAndPrint(Lease.LeaseLeases, {}, LEASES).catch(failWith(ExitCode.badConnection)),
+    session.callAndPrint(Lease.method.leaseLeases, {}, LEASES).catch(failWith(ExitCode.badConnection)),
 });
 
 /**
  * Renew with unary calls instead of a stream, so that the client can retry each renewal at another member or with a new
  * auth token.
  */
-const RENEW = { ...Lease.LeaseKeepAlive, type: "unary" } as const;
+const RENEW = { ...Lease.method.leaseKeepAlive, methodKind: "unary" } as const;
 const RETRY_MS = 500;
 
 const RENEWED = responseFormats(RENEW, {
-  simple: ({ id, ttl }) => `lease ${formatLeaseId(id)} keepalived with TTL(${ttl})\n`,
-  json: (response) => withHeader(response, { ID: response.id, TTL: response.ttl }),
+  simple: ({ ID, TTL }) => `lease ${formatLeaseId(ID)} keepalived with TTL(${TTL})\n`,
+  json: (response) => withHeader(response, { ID: response.ID, TTL: response.TTL }),
   fields: leaseFields,
 });
 
@@ -124,15 +125,16 @@ export const leaseKeepAlive = command({
     const id = parseLeaseId(getSingleArgument(args, "lease keep-alive command needs lease ID as argument"));
     for (let expiresAt = Number.POSITIVE_INFINITY; Date.now() < expiresAt; ) {
       const response = await session
-        .call(RENEW, { id })
+        .call(RENEW, { ID: id })
         .catch((error: unknown) => (canReopen(error) ? undefined : failWith(ExitCode.badConnection)(error)));
       if (response === undefined) await sleep(RETRY_MS);
-      else if (response.ttl <= 0) break;
+      else if (response.TTL <= 0n) break;
       else {
         session.print(RENEWED, response);
         if (once) return;
-        expiresAt = Date.now() + response.ttl * 1000;
-        await sleep(clampTimerMs((response.ttl * 1000) / 3));
+        const ttlMs = toNumber(response.TTL) * 1000;
+        expiresAt = Date.now() + ttlMs;
+        await sleep(clampTimerMs(ttlMs / 3));
       }
     }
     if (once) throw new CtlError(ExitCode.badConnection, "etcdserver: requested lease not found");
@@ -140,9 +142,9 @@ export const leaseKeepAlive = command({
   },
 });
 
-function parseTtl(text: string): number {
+function parseTtl(text: string): bigint {
   try {
-    return parseGoDecimal(text);
+    return BigInt(parseGoDecimal(text));
   } catch (error) {
     return rejectArguments(`bad TTL (${getErrorMessage(error)})`);
   }

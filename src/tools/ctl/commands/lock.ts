@@ -1,16 +1,17 @@
 /** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
 
+import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
 import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
-import { Lock } from "#wire/proto/gen/lock.ts";
+import { Lock } from "#wire/proto/gen/lock_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";
 import { runProgram } from "../run-program.ts";
 
 // A retry is safe here, because the same lease keeps the same position in the queue.
-const LOCK = { ...Lock.Lock, isRepeatable: true };
-const UNLOCK = { ...Lock.Unlock, isRepeatable: true };
+const LOCK = { ...Lock.method.lock, idempotency: MethodOptions_IdempotencyLevel.IDEMPOTENT };
+const UNLOCK = { ...Lock.method.unlock, idempotency: MethodOptions_IdempotencyLevel.IDEMPOTENT };
 
 export const lock = command({
   usage: "lock <lockname> [exec-command arg1 arg2 ...]",

@@ -4,7 +4,7 @@ import { lacksQuorum } from "#etcd/cluster/reconfig-check.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { Cluster, type Member } from "#wire/proto/gen/rpc.ts";
+import { Cluster, type Member } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
@@ -21,7 +21,7 @@ export const memberList = command({
   flags: { consistency: CONSISTENCY },
   async run(session, _args, { consistency }) {
     const response = isSerializable(consistency)
-      ? await session.call(Cluster.MemberList, { linearizable: false })
+      ? await session.call(Cluster.method.memberList, { linearizable: false })
       : await fetchMemberList(session);
     session.print(MEMBERS, response);
   },
@@ -38,11 +38,11 @@ export const memberAdd = command({
     const [name, ...more] = args;
     if (name === undefined) rejectArguments("member name not provided");
     const peerUrls = readPeerUrls(flags.peerUrls, more);
-    const request = { peerUrls, isLearner: flags.learner };
-    const { members } = await session.call(Cluster.MemberList, { linearizable: true });
+    const request = { peerURLs: peerUrls, isLearner: flags.learner };
+    const { members } = await session.call(Cluster.method.memberList, { linearizable: true });
     checkNameIsFree(name, members);
     const response = await session.callAndPrint(
-      Cluster.MemberAdd,
+      Cluster.method.memberAdd,
       request,
       addedFormats(name, peerUrls.join(",")),
     );
@@ -61,9 +61,9 @@ export const memberRemove = command({
   async run(session, args) {
     const id = await resolveMemberId(session, getMemberArgument(args));
     await session.callAndPrint(
-      Cluster.MemberRemove,
-      { id },
-      changedFormats(Cluster.MemberRemove, id, "removed from"),
+      Cluster.method.memberRemove,
+      { ID: id },
+      changedFormats(Cluster.method.memberRemove, id, "removed from"),
     );
   },
 });
@@ -73,11 +73,11 @@ export const memberUpdate = command({
   flags: { "peer-urls": PEER_URLS },
   async run(session, args, flags) {
     const id = await resolveMemberId(session, getMemberArgument(args.slice(0, 1)));
-    const request = { id, peerUrls: readPeerUrls(flags.peerUrls, args.slice(1)) };
+    const request = { ID: id, peerURLs: readPeerUrls(flags.peerUrls, args.slice(1)) };
     await session.callAndPrint(
-      Cluster.MemberUpdate,
+      Cluster.method.memberUpdate,
       request,
-      changedFormats(Cluster.MemberUpdate, id, "updated in"),
+      changedFormats(Cluster.method.memberUpdate, id, "updated in"),
     );
   },
 });
@@ -88,9 +88,9 @@ export const memberPromote = command({
   async run(session, args) {
     const id = await resolveMemberId(session, getMemberArgument(args));
     await session.callAndPrint(
-      Cluster.MemberPromote,
-      { id },
-      changedFormats(Cluster.MemberPromote, id, "promoted in"),
+      Cluster.method.memberPromote,
+      { ID: id },
+      changedFormats(Cluster.method.memberPromote, id, "promoted in"),
     );
   },
 });
@@ -105,7 +105,7 @@ function getMemberArgument(args: readonly string[]): string {
  * @param more The arguments after the member.
  * @throws CtlError
  */
-function readPeerUrls(flag: string, more: readonly string[]): readonly string[] {
+function readPeerUrls(flag: string, more: readonly string[]): string[] {
   const [argument, ...extra] = more;
   if (argument !== undefined && (flag !== "" || extra.length > 0))
     rejectArguments(
@@ -130,7 +130,7 @@ function readPeerUrls(flag: string, more: readonly string[]): readonly string[] 
 function checkNameIsFree(name: string, members: readonly Member[]): void {
   const holder = members.find((member) => member.name === name && name !== "");
   if (holder === undefined) return;
-  const id = formatId(holder.id);
+  const id = formatId(holder.ID);
   throw new CtlError(
     ExitCode.error,
     `member ${id} is already named ${JSON.stringify(name)}; choose another name, or check with 'endpoint health --cluster' whether that member needs replacing`,

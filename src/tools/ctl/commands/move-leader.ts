@@ -1,7 +1,7 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 
 import { goQuote } from "#lib/go/quote.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
@@ -23,7 +23,7 @@ export const moveLeader = command({
     for (const endpoint of client.endpoints) {
       const options = { timeoutMs: session.timeoutMs, endpoint };
       // A join URL expands to every member, so skip members that are down and keep looking for the leader.
-      const status = await client.call(Maintenance.Status, {}, options).catch((error: unknown) => {
+      const status = await client.call(Maintenance.method.status, {}, options).catch((error: unknown) => {
         if (!(error instanceof RpcError)) throw error;
         failure ??= error;
         return undefined;
@@ -31,7 +31,7 @@ export const moveLeader = command({
       if (status === undefined || status.leader !== status.header?.memberId) continue;
       const simple = (): string =>
         `Leadership transferred from ${formatId(status.leader)} to ${formatId(to)}\n`;
-      return session.callAndPrint(Maintenance.MoveLeader, { targetId: to }, { simple }, options);
+      return session.callAndPrint(Maintenance.method.moveLeader, { targetID: to }, { simple }, options);
     }
     if (failure !== undefined) throw failure;
     const hint = `the leader is not among ${goQuote(client.endpoints.join(","))}; find it with 'endpoint status --cluster'`;

@@ -1,10 +1,11 @@
 /** `put`: stores a value under a key. Source: etcd `etcdctl/ctlv3/command/put_command.go`. */
 
 import { buffer } from "node:stream/consumers";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { KV, newPutRequest, type PutRequest } from "#wire/proto/gen/rpc.ts";
+import { KV, type PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { parseLeaseId } from "../hex-ids.ts";
@@ -25,7 +26,7 @@ export const put = command({
   flags: PUT_FLAGS,
   async run(session, args, flags) {
     const request = await buildPutRequest(args, flags, () => buffer(process.stdin));
-    await session.callAndPrint(KV.Put, request, PUT);
+    await session.callAndPrint(KV.method.put, request, PUT);
     // etcdctl ignores extra arguments silently. We ignore them too, but say so.
     const [, value, ...more] = args;
     if (more.length > 0)
@@ -45,7 +46,7 @@ export async function buildPutRequest(
   args: readonly string[],
   flags: FlagValues<typeof PUT_FLAGS>,
   input?: () => Promise<Uint8Array>,
-): Promise<PutRequest> {
+): Promise<MessageInitShape<typeof PutRequestSchema>> {
   const [key, given] = args;
   if (key === undefined) rejectArguments(MISSING_ARGUMENTS);
   const { prevKv, ignoreValue, ignoreLease } = flags;
@@ -57,12 +58,12 @@ export async function buildPutRequest(
     if (!value?.length) rejectArguments(MISSING_ARGUMENTS, `to store an empty value: put ${key} ''`);
   }
   const lease = parseLeaseId(flags.lease, "bad lease ID");
-  return newPutRequest({
+  return {
     key: encodeRawText(key),
     ...(value !== undefined && { value }),
     lease,
     prevKv,
     ignoreValue,
     ignoreLease,
-  });
+  };
 }

@@ -2,8 +2,8 @@
 
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
-import { Auth } from "#wire/proto/gen/rpc.ts";
+import { type Permission, Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import { Auth } from "#wire/proto/gen/rpc_pb.ts";
 import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
@@ -13,13 +13,17 @@ import { confirmation, responseFormats } from "../printers/formats.ts";
 import { printsAs36 } from "../printers/output-style.ts";
 import type { CtlSession } from "../session.ts";
 
-const TYPES: Readonly<Record<string, PermissionType>> = PermissionType;
+const TYPES: Readonly<Record<string, Permission_Type>> = {
+  read: Permission_Type.READ,
+  write: Permission_Type.WRITE,
+  readwrite: Permission_Type.READWRITE,
+};
 
 export const roleAdd = command({
   usage: "add <role name>",
   async run(session, args) {
     const role = getSingleArgument(args, "role add command requires role name as its argument");
-    await session.callAndPrint(Auth.RoleAdd, { name: role }, confirmation(`Role ${role} created`));
+    await session.callAndPrint(Auth.method.roleAdd, { name: role }, confirmation(`Role ${role} created`));
   },
 });
 
@@ -27,7 +31,7 @@ export const roleDelete = command({
   usage: "delete <role name>",
   async run(session, args) {
     const role = getSingleArgument(args, "role delete command requires role name as its argument");
-    await session.callAndPrint(Auth.RoleDelete, { role }, confirmation(`Role ${role} deleted`));
+    await session.callAndPrint(Auth.method.roleDelete, { role }, confirmation(`Role ${role} deleted`));
   },
 });
 
@@ -39,7 +43,7 @@ export const roleGet = command({
   },
 });
 
-const ROLES = responseFormats(Auth.RoleList, {
+const ROLES = responseFormats(Auth.method.roleList, {
   simple: ({ roles }) => roles.map((role) => `${role}\n`).join(""),
   fields: (response) => [
     ...headerFields(response),
@@ -51,7 +55,7 @@ export const roleList = command({
   usage: "list",
   async run(session, args) {
     if (args.length > 0) rejectArguments("role list command requires no arguments");
-    await session.callAndPrint(Auth.RoleList, {}, ROLES);
+    await session.callAndPrint(Auth.method.roleList, {}, ROLES);
   },
 });
 
@@ -70,7 +74,7 @@ export const roleGrantPermission = command({
       rejectArguments(`invalid permission type: ${type}`, "read, write or readwrite");
     const perm = { permType, ...parsePermissionRange(keys, flags) };
     const formats = confirmation(`Role ${role} updated`);
-    await session.callAndPrint(Auth.RoleGrantPermission, { name: role, perm }, formats);
+    await session.callAndPrint(Auth.method.roleGrantPermission, { name: role, perm }, formats);
   },
 });
 
@@ -85,19 +89,19 @@ export const roleRevokePermission = command({
     const range = parsePermissionRange(keys, flags);
     const what = range.rangeEnd.length === 0 ? `key ${key}` : `range ${formatRange(key, range.rangeEnd)}`;
     const formats = confirmation(`Permission of ${what} is revoked from role ${role}`);
-    await session.callAndPrint(Auth.RoleRevokePermission, { role, ...range }, formats);
+    await session.callAndPrint(Auth.method.roleRevokePermission, { role, ...range }, formats);
   },
 });
 
 /** Prints a role's permissions. @throws RpcError */
 export async function showRole(session: CtlSession, role: string): Promise<void> {
-  const formats = responseFormats(Auth.RoleGet, {
+  const formats = responseFormats(Auth.method.roleGet, {
     simple({ perm }, style) {
-      const formatGranted = (type: PermissionType): string =>
+      const formatGranted = (type: Permission_Type): string =>
         role === "root" && perm.length === 0 && printsAs36(style)
           ? "\t[, <open ended>\n"
           : formatPermissions(perm, type);
-      return `Role ${role}\nKV Read:\n${formatGranted(PermissionType.read)}KV Write:\n${formatGranted(PermissionType.write)}`;
+      return `Role ${role}\nKV Read:\n${formatGranted(Permission_Type.READ)}KV Write:\n${formatGranted(Permission_Type.WRITE)}`;
     },
     fields: (response) => [
       ...headerFields(response),
@@ -108,12 +112,12 @@ export async function showRole(session: CtlSession, role: string): Promise<void>
       ]),
     ],
   });
-  await session.callAndPrint(Auth.RoleGet, { role }, formats);
+  await session.callAndPrint(Auth.method.roleGet, { role }, formats);
 }
 
-function formatPermissions(all: readonly Permission[], type: PermissionType): string {
+function formatPermissions(all: readonly Permission[], type: Permission_Type): string {
   return all
-    .filter(({ permType }) => permType === type || permType === PermissionType.readwrite)
+    .filter(({ permType }) => permType === type || permType === Permission_Type.READWRITE)
     .map(({ key, rangeEnd }) => {
       const first = decodeRawText(key);
       if (rangeEnd.length === 0) return `\t${first}\n`;

@@ -6,7 +6,8 @@ import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import { Maintenance } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument } from "../exit.ts";
@@ -61,7 +62,7 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: GrpcCallOptions
   const chosen = Promise.withResolvers<string>();
   const probes = client.endpoints.map(async (endpoint) => {
     try {
-      const { leader, isLearner } = await client.call(Maintenance.Status, {}, { timeoutMs, endpoint });
+      const { leader, isLearner } = await client.call(Maintenance.method.status, {}, { timeoutMs, endpoint });
       if (isLearner) failure ??= RPC_ERRORS.learnerUnsupported;
       else if (leader === 0n) fallback ??= endpoint;
       else chosen.resolve(endpoint);
@@ -80,7 +81,7 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: GrpcCallOptions
 async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileHandle): Promise<string> {
   const line = startProgress("requesting a snapshot");
   try {
-    const stream = await client.stream(Maintenance.Snapshot, options);
+    const stream = await client.stream(Maintenance.method.snapshot, options);
     stream.write({});
     stream.end();
     let size = 0;
@@ -90,9 +91,8 @@ async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileH
       // Use `writeFile`, because `write` may stop halfway on a nearly full disk.
       await file.writeFile(blob);
       size += blob.length;
-      line.show(
-        `snapshot ${formatProgressBar(size, size + remainingBytes)} of ${formatHumanBytes(size + remainingBytes)}`,
-      );
+      const total = size + toNumber(remainingBytes);
+      line.show(`snapshot ${formatProgressBar(size, total)} of ${formatHumanBytes(total)}`);
     }
     if (size % SECTOR !== HASH_BYTES)
       throw new CtlError(ExitCode.interrupted, `sha256 checksum not found [bytes: ${size}]`);

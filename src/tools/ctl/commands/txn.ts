@@ -1,9 +1,10 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { boolean, type FlagTable, withShort } from "#lib/flags/flags.ts";
 import { resolveFlagValues } from "#lib/flags/parse.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { type Compare, KV, newRequestOp, type RequestOp } from "#wire/proto/gen/rpc.ts";
+import { KV, type RequestOpSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { readCompare } from "../compare.ts";
@@ -39,15 +40,15 @@ export const txn = command({
     prompt("failure requests (get, put, del):");
     const failure = await readUntilEmptyLine(lines, readOperation);
     await lines.return();
-    await session.callAndPrint(KV.Txn, { compare, success, failure }, TXN);
+    await session.callAndPrint(KV.method.txn, { compare, success, failure }, TXN);
   },
 });
 
 /** Parses lines up to the next empty one. @throws Failure if the input ends first. */
-async function readUntilEmptyLine<T extends Compare | RequestOp>(
+async function readUntilEmptyLine<T>(
   lines: AsyncGenerator<string, void, void>,
   read: (line: string) => T | Promise<T>,
-): Promise<readonly T[]> {
+): Promise<T[]> {
   const all: T[] = [];
   for (;;) {
     const { done, value } = await lines.next();
@@ -60,7 +61,7 @@ async function readUntilEmptyLine<T extends Compare | RequestOp>(
 }
 
 /** Parses a get, put or del line. @throws CtlError */
-async function readOperation(line: string): Promise<RequestOp> {
+async function readOperation(line: string): Promise<MessageInitShape<typeof RequestOpSchema>> {
   const [verb = "", ...argv] = splitWords(line);
   if (argv.length === 0) throw new CtlError(ExitCode.invalidInput, `invalid txn compare request: ${line}`);
   const invalidRequestError = (hint: string) =>
@@ -70,9 +71,12 @@ async function readOperation(line: string): Promise<RequestOp> {
     return [args, resolveFlagValues(flags, given)] as const;
   };
   try {
-    if (verb === "get") return newRequestOp({ requestRange: buildGetRequest(...read(GET_FLAGS)) });
-    if (verb === "put") return newRequestOp({ requestPut: await buildPutRequest(...read(PUT_FLAGS)) });
-    if (verb === "del") return newRequestOp({ requestDeleteRange: buildDelRequest(...read(DEL_FLAGS)) });
+    if (verb === "get")
+      return { request: { case: "requestRange", value: buildGetRequest(...read(GET_FLAGS)) } };
+    if (verb === "put")
+      return { request: { case: "requestPut", value: await buildPutRequest(...read(PUT_FLAGS)) } };
+    if (verb === "del")
+      return { request: { case: "requestDeleteRange", value: buildDelRequest(...read(DEL_FLAGS)) } };
   } catch (error) {
     throw error instanceof FlagError ? invalidRequestError(error.message) : error;
   }

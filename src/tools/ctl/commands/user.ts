@@ -1,12 +1,7 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 
 import { boolean, text } from "#lib/flags/flags.ts";
-import {
-  Auth,
-  type AuthUserListResponse,
-  newAuthUserAddRequest,
-  newAuthUserChangePasswordRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { Auth, type AuthUserListResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { promptPassword, readCredentials, readNextLine } from "../input.ts";
@@ -30,8 +25,8 @@ export const userAdd = command({
         ? { name, password: noPassword ? "" : newUserPassword }
         : await readCredentials(name, () => readPassword(name, interactive));
     if (user === "" && name !== "") rejectArguments("empty user name is not allowed");
-    const request = newAuthUserAddRequest({ name: user, password, options: { noPassword } });
-    await session.callAndPrint(Auth.UserAdd, request, confirmation(`User ${user} created`));
+    const request = { name: user, password, options: { noPassword } };
+    await session.callAndPrint(Auth.method.userAdd, request, confirmation(`User ${user} created`));
   },
 });
 
@@ -39,7 +34,7 @@ export const userDelete = command({
   usage: "delete <user name>",
   async run(session, args) {
     const user = getSingleArgument(args, "user delete command requires user name as its argument");
-    await session.callAndPrint(Auth.UserDelete, { name: user }, confirmation(`User ${user} deleted`));
+    await session.callAndPrint(Auth.method.userDelete, { name: user }, confirmation(`User ${user} deleted`));
   },
 });
 
@@ -48,11 +43,11 @@ export const userGet = command({
   flags: { detail: boolean("also show the permissions of the user's roles") },
   async run(session, args, { detail }) {
     const user = getSingleArgument(args, "user get command requires user name as its argument");
-    const response = await session.call(Auth.UserGet, { name: user });
+    const response = await session.call(Auth.method.userGet, { name: user });
     if (!detail) {
       const simple = (): string =>
         `User: ${user}\nRoles:${response.roles.map((role) => ` ${role}`).join("")}\n`;
-      session.print(responseFormats(Auth.UserGet, { simple }), response);
+      session.print(responseFormats(Auth.method.userGet, { simple }), response);
       return;
     }
     write(`User: ${user}\n`);
@@ -68,7 +63,7 @@ export const userList = command({
   async run(session, args) {
     if (args.length > 0) rejectArguments("user list command requires no arguments");
     const simple = ({ users }: AuthUserListResponse): string => users.map((user) => `${user}\n`).join("");
-    await session.callAndPrint(Auth.UserList, {}, { simple });
+    await session.callAndPrint(Auth.method.userList, {}, { simple });
   },
 });
 
@@ -78,8 +73,8 @@ export const userPasswd = command({
   async run(session, args, { interactive }) {
     const name = getSingleArgument(args, "user passwd command requires user name as its argument");
     const password = await readPassword(name, interactive);
-    const request = newAuthUserChangePasswordRequest({ name, password });
-    await session.callAndPrint(Auth.UserChangePassword, request, confirmation("Password updated"));
+    const request = { name, password };
+    await session.callAndPrint(Auth.method.userChangePassword, request, confirmation("Password updated"));
   },
 });
 
@@ -90,7 +85,7 @@ export const userGrantRole = command({
     if (args.length !== 2)
       rejectArguments("user grant command requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is granted to user ${user}`);
-    await session.callAndPrint(Auth.UserGrantRole, { user, role }, formats);
+    await session.callAndPrint(Auth.method.userGrantRole, { user, role }, formats);
   },
 });
 
@@ -101,7 +96,7 @@ export const userRevokeRole = command({
     if (args.length !== 2)
       rejectArguments("user revoke-role requires user name and role name as its argument");
     const formats = confirmation(`Role ${role} is revoked from user ${user}`);
-    await session.callAndPrint(Auth.UserRevokeRole, { name: user, role }, formats);
+    await session.callAndPrint(Auth.method.userRevokeRole, { name: user, role }, formats);
   },
 });
 

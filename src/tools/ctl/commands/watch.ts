@@ -7,8 +7,7 @@ import { goDecimal } from "#lib/flags/go-values.ts";
 import { resolveFlagValues } from "#lib/flags/parse.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import type { GrpcClient } from "#wire/client/grpc-client.ts";
-import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
-import { decoded } from "#wire/proto/wire.ts";
+import type { WatchResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
@@ -75,7 +74,7 @@ function createWatcher(client: GrpcClient, keys: readonly string[], flags: Value
     // etcd has no empty key. The smallest key is a zero byte.
     key: key.length === 0 ? Uint8Array.of(0) : key,
     rangeEnd,
-    startRevision: flags.rev,
+    startRevision: BigInt(flags.rev),
     prevKv: flags.prevKv,
     progressNotify: flags.progressNotify,
   });
@@ -102,7 +101,7 @@ async function runForEach(
   program: readonly string[],
 ): Promise<void> {
   for (const { type, kv } of events) {
-    const { key, value } = decoded(kv) ?? { key: new Uint8Array(), value: new Uint8Array() };
+    const { key, value } = kv ?? { key: new Uint8Array(), value: new Uint8Array() };
     const failed = await runProgram(program, {
       ...environment,
       ETCD_WATCH_REVISION: String(header?.revision ?? 0),

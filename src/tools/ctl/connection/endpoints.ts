@@ -9,5 +9,5 @@ export async function listEndpoints(session: CtlSession, isCluster: boolean): Pr
   const { members } = await fetchMemberList(session).catch(
     failWith(ExitCode.error, (why) => `failed to fetch endpoints from etcd cluster member list: ${why}`),
   );
-  return members.flatMap(({ clientUrls }) => clientUrls);
+  return members.flatMap(({ clientURLs }) => clientURLs);
 }

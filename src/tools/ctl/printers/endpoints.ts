@@ -3,7 +3,13 @@
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import type { HashKVResponse, StatusResponse } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import {
+  type HashKVResponse,
+  HashKVResponseSchema,
+  type StatusResponse,
+  StatusResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { END_OF_ITEM, field, headerFields } from "./fields.ts";
 import type { Formats } from "./formats.ts";
@@ -61,18 +67,18 @@ export const HEALTH: Formats<readonly EndpointHealth[]> = {
 /** The formats of `endpoint status`. @param is36 Adds the fields that etcdctl 3.6 introduced. */
 export function statusFormats(is36: boolean): Formats<readonly EndpointResult<StatusResponse>[]> {
   const since36 = <T>(...parts: T[]): T[] => (is36 ? parts : []);
-  const unset = is36 ? {} : { storageVersion: "", dbSizeQuota: 0, downgradeInfo: undefined };
+  const unset = is36 ? {} : { storageVersion: "", dbSizeQuota: 0n, downgradeInfo: undefined };
   return {
     ...endpointRows<StatusResponse>([
       ["ID", (status) => formatId(status.header?.memberId ?? 0n)],
       ["VERSION", ({ version }) => version],
       ...since36<Column<StatusResponse>>(["STORAGE VERSION", ({ storageVersion }) => storageVersion]),
-      ["DB SIZE", ({ dbSize }) => formatHumanBytes(dbSize)],
+      ["DB SIZE", ({ dbSize }) => formatHumanBytes(toNumber(dbSize))],
       ...since36<Column<StatusResponse>>(
-        ["IN USE", ({ dbSizeInUse }) => formatHumanBytes(dbSizeInUse)],
+        ["IN USE", ({ dbSizeInUse }) => formatHumanBytes(toNumber(dbSizeInUse))],
         ["PERCENTAGE NOT IN USE", (status) => `${computeUnusedPercent(status)}%`],
         // etcdctl reads the negative value of a disabled quota as unsigned.
-        ["QUOTA", ({ dbSizeQuota }) => formatHumanBytes(dbSizeQuota < 0 ? 2 ** 64 : dbSizeQuota)],
+        ["QUOTA", ({ dbSizeQuota }) => formatHumanBytes(dbSizeQuota < 0n ? 2 ** 64 : toNumber(dbSizeQuota))],
       ),
       ["IS LEADER", (status) => status.leader === status.header?.memberId],
       ["IS LEARNER", ({ isLearner }) => isLearner],
@@ -85,7 +91,8 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
         ["DOWNGRADE ENABLED", ({ downgradeInfo }) => downgradeInfo?.enabled ?? false],
       ),
     ]),
-    json: (all) => formatByEndpoint(all, "Status", unset),
+    json: (all) =>
+      formatByEndpoint(all, "Status", (each) => jsonMessage(StatusResponseSchema, { ...each, ...unset })),
     fields: (all) =>
       all.flatMap((status) => [
         ...headerFields(status),
@@ -109,15 +116,18 @@ export function statusFormats(is36: boolean): Formats<readonly EndpointResult<St
   };
 }
 
-const computeUnusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): number =>
-  dbSize === 0 ? 0 : 100 - Math.floor((dbSizeInUse * 100) / dbSize);
+const computeUnusedPercent = ({ dbSize, dbSizeInUse }: StatusResponse): bigint =>
+  dbSize === 0n ? 0n : 100n - (dbSizeInUse * 100n) / dbSize;
 
 /** The formats of `endpoint hashkv`. @param is36 Adds the revision of the hash, which etcdctl 3.6 introduced. */
 export function hashFormats(is36: boolean): Formats<readonly EndpointResult<HashKVResponse>[]> {
   const revision: Column<HashKVResponse> = ["HASH REVISION", ({ hashRevision }) => hashRevision];
   return {
     ...endpointRows<HashKVResponse>([["HASH", ({ hash }) => hash], ...(is36 ? [revision] : [])]),
-    json: (all) => formatByEndpoint(all, "HashKV", is36 ? {} : { hashRevision: 0 }),
+    json: (all) =>
+      formatByEndpoint(all, "HashKV", (each) =>
+        jsonMessage(HashKVResponseSchema, is36 ? each : { ...each, hashRevision: 0n }),
+      ),
     fields: (all) =>
       all.flatMap((each) => [
         ...headerFields(each),
@@ -129,18 +139,13 @@ export function hashFormats(is36: boolean): Formats<readonly EndpointResult<Hash
   };
 }
 
-/**
- * Formats each endpoint's response as JSON.
- * @param unset Resets fields to their default values, so that they are left out.
- */
-function formatByEndpoint(
-  all: readonly EndpointResult<object>[],
-  name: "Status" | "HashKV",
-  unset: object,
+/** Formats each endpoint's response as JSON. */
+function formatByEndpoint<R>(
+  all: readonly EndpointResult<R>[],
+  name: string,
+  format: (response: R) => string,
 ): string {
-  const response = (each: object): string =>
-    jsonMessage(`etcdserverpb.${name}Response`, { ...each, ...unset });
   return jsonList(
-    all.map((each) => jsonObject({ Endpoint: toGoJsonString(each.endpoint), [name]: response(each) })),
+    all.map((each) => jsonObject({ Endpoint: toGoJsonString(each.endpoint), [name]: format(each) })),
   );
 }

@@ -2,14 +2,14 @@
 
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { type OutputStyle, printsAs36 } from "./output-style.ts";
 
 /** Finished text, or a function for text that depends on the style. */
 export type FieldLine = string | ((style: OutputStyle) => string);
 
 export interface HeaderResponse {
-  readonly header: ResponseHeader | undefined;
+  readonly header?: ResponseHeader | undefined;
 }
 
 export const field = (name: string, value: string | number | bigint | boolean): string =>
@@ -33,7 +33,7 @@ export function headerFields({ header: given }: HeaderResponse): FieldLine[] {
   return [
     idField("ClusterID", given.clusterId),
     idField("MemberID", given.memberId),
-    (style) => (given.revision === 0 && printsAs36(style) ? "" : field("Revision", given.revision)),
+    (style) => (given.revision === 0n && printsAs36(style) ? "" : field("Revision", given.revision)),
     field("RaftTerm", given.raftTerm),
   ];
 }

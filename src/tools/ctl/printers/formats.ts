@@ -1,6 +1,7 @@
 /** The formats of `--write-out`. Each result supports some of them. Source: etcd `etcdctl/ctlv3/command/printer.go`. */
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { goQuote } from "#lib/go/quote.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
 import { CtlError, ExitCode } from "../exit.ts";
 import { type FieldLine, type HeaderResponse, headerFields } from "./fields.ts";
 import { jsonMessage } from "./json.ts";
@@ -17,10 +18,13 @@ export interface Formats<R> {
 }
 
 /** Adds the formats that every response has. */
-export function responseFormats<Q, R>(method: RpcMethod<Q, R>, formats: Formats<R>): Formats<R> {
+export function responseFormats<O extends DescMessage>(
+  { output }: { readonly output: O },
+  formats: Formats<MessageShape<NoInfer<O>>>,
+): Formats<MessageShape<O>> {
   return {
-    json: (response) => jsonMessage(method.responseName, response),
-    protobuf: method.encodeResponse,
+    json: (response) => jsonMessage(output, response),
+    protobuf: (response) => encodeMessage(output, response),
     ...formats,
   };
 }

@@ -3,10 +3,10 @@
  * `etcdctl/ctlv3/command/printer_json.go`, `api/etcdserverpb/rpc.pb.go` (json tags).
  */
 
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { isReflectList, isReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { toGoJsonString } from "#lib/go/json.ts";
-import type { FieldDescriptor } from "#wire/proto/descriptor.ts";
-import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { decoded, type Encoded } from "#wire/proto/wire.ts";
+import { ResponseHeaderSchema } from "#wire/proto/gen/rpc_pb.ts";
 import type { HeaderResponse } from "./fields.ts";
 
 /** The values are already encoded as JSON. */
@@ -26,37 +26,26 @@ export const jsonBytes = (bytes: Uint8Array): string => `"${Buffer.from(bytes).t
 
 /** Go's client embeds the header in its lease responses, so the header's fields come first in the same object. */
 export function withHeader({ header }: HeaderResponse, fields: Fields): string {
-  const flat = jsonMessage("etcdserverpb.ResponseHeader", header ?? {}).slice(1, -1);
+  const flat = jsonMessage(ResponseHeaderSchema, header).slice(1, -1);
   return flat === "" ? jsonObject(fields) : `{${flat},${jsonObject(fields).slice(1)}`;
 }
 
-/** Encodes a protobuf message. @param type The message's full name, such as `etcdserverpb.RangeResponse`. */
-export function jsonMessage(type: string, given: unknown): string {
-  const value = decoded(given as object | Encoded) as Readonly<Record<string, unknown>>;
-  const fields = MESSAGES[type]?.fields ?? [];
-  const parts = fields.flatMap((field) => {
-    const text = encodeField(field, value[field.property]);
-    if (text === undefined) return [];
-    const named = `"${field.name}":${text}`;
-    // Go wraps a oneof field in its own object.
-    return [field.oneof === undefined ? named : `"Response":{${named}}`];
-  });
-  return `{${parts.join(",")}}`;
+/** Encodes a protobuf message. `toJson` would quote 64-bit numbers and name enums. */
+export function jsonMessage<S extends DescMessage>(schema: S, message: MessageShape<S> | undefined): string {
+  return encodeValue(reflect(schema, message));
 }
 
-/** Encodes a field's value, or returns undefined if the field is unset. */
-function encodeField(field: FieldDescriptor, value: unknown): string | undefined {
-  if (!Array.isArray(value)) return isEmpty(value) ? undefined : encodeValue(field, value);
-  return value.length === 0 ? undefined : `[${value.map((each) => encodeValue(field, each)).join(",")}]`;
-}
-
-function isEmpty(value: unknown): boolean {
-  if (value instanceof Uint8Array) return value.length === 0;
-  return value === undefined || value === "" || value === 0 || value === 0n || value === false;
-}
-
-function encodeValue({ type = "", kind }: FieldDescriptor, value: unknown): string {
-  if (kind === "message") return jsonMessage(type, value);
+function encodeValue(value: unknown): string {
+  if (isReflectMessage(value)) {
+    const fields = value.fields.filter((field) => value.isSet(field));
+    const parts = fields.map((field) => {
+      const named = `"${field.name}":${encodeValue(value.get(field))}`;
+      // Go wraps a oneof field in its own object.
+      return field.oneof === undefined ? named : `"Response":{${named}}`;
+    });
+    return `{${parts.join(",")}}`;
+  }
+  if (isReflectList(value)) return jsonList(Array.from(value, encodeValue));
   if (value instanceof Uint8Array) return jsonBytes(value);
   return typeof value === "string" ? toGoJsonString(value) : String(value);
 }

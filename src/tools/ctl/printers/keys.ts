@@ -2,17 +2,20 @@
 
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
-import { KV, type RangeResponse, type ResponseOp, Watch } from "#wire/proto/gen/rpc.ts";
-import { decoded, type Encoded } from "#wire/proto/wire.ts";
+import { Event_EventType, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import {
+  KV,
+  type RangeResponse,
+  ResponseHeaderSchema,
+  type ResponseOp,
+  Watch,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { bytesField, type FieldLine, field, headerFields, idField } from "./fields.ts";
 import { type Formats, responseFormats } from "./formats.ts";
 import { jsonList, jsonMessage, jsonObject } from "./json.ts";
 import type { OutputStyle } from "./output-style.ts";
 
-type Pair = KeyValue | Encoded | undefined;
-
-export const GET = responseFormats(KV.Range, {
+export const GET = responseFormats(KV.method.range, {
   simple: ({ kvs }, style) => kvs.map((kv) => formatPair(kv, style)).join(""),
   fields: (response) => [
     ...headerFields(response),
@@ -27,12 +30,12 @@ export const VALUES: Formats<RangeResponse> = {
   simple: ({ kvs }, style) => kvs.map((kv) => formatPair(kv, style, ["value"])).join(""),
 };
 
-export const PUT = responseFormats(KV.Put, {
+export const PUT = responseFormats(KV.method.put, {
   simple: ({ prevKv }, style) => `OK\n${formatPair(prevKv, style)}`,
   fields: (response) => [...headerFields(response), ...pairFields(response.prevKv, "Prev")],
 });
 
-export const DEL = responseFormats(KV.DeleteRange, {
+export const DEL = responseFormats(KV.method.deleteRange, {
   simple: ({ deleted, prevKvs }, style) =>
     `${deleted}\n${prevKvs.map((kv) => formatPair(kv, style)).join("")}`,
   fields: (response) => [
@@ -42,7 +45,7 @@ export const DEL = responseFormats(KV.DeleteRange, {
   ],
 });
 
-export const TXN = responseFormats(KV.Txn, {
+export const TXN = responseFormats(KV.method.txn, {
   simple({ succeeded, responses }, style) {
     const parts = responses.map((each) => formatPart(each, (formats, part) => formats.simple(part, style)));
     return [succeeded ? "SUCCESS\n" : "FAILURE\n", ...parts].join("\n");
@@ -56,7 +59,7 @@ export const TXN = responseFormats(KV.Txn, {
   ],
 });
 
-export const WATCH = responseFormats(Watch.Watch, {
+export const WATCH = responseFormats(Watch.method.watch, {
   simple: ({ events }, style) =>
     events
       .map(
@@ -74,8 +77,8 @@ export const WATCH = responseFormats(Watch.Watch, {
   ],
   json: (response, { outputVersion }) =>
     jsonObject({
-      Header: jsonMessage("etcdserverpb.ResponseHeader", response.header ?? {}),
-      Events: jsonList(response.events.map((event) => jsonMessage("mvccpb.Event", event))),
+      Header: jsonMessage(ResponseHeaderSchema, response.header),
+      Events: jsonList(response.events.map((event) => jsonMessage(EventSchema, event))),
       CompactRevision: response.compactRevision,
       Canceled: response.canceled,
       Created: response.created,
@@ -83,27 +86,27 @@ export const WATCH = responseFormats(Watch.Watch, {
     }),
 });
 
-export const getEventName = (type: EventType): string => (type === EventType.delete ? "DELETE" : "PUT");
+export const getEventName = (type: Event_EventType): string =>
+  type === Event_EventType.DELETE ? "DELETE" : "PUT";
 
 /**
  * Formats the response to one operation of a transaction. Returns undefined for a nested transaction, which `txn` never
  * sends.
  */
 function formatPart<T>(
-  { responseRange, responsePut, responseDeleteRange }: ResponseOp,
+  { response }: ResponseOp,
   format: <R>(formats: Formats<R>, part: R) => T,
 ): T | undefined {
-  if (responseRange !== undefined) return format(GET, responseRange);
-  if (responsePut !== undefined) return format(PUT, responsePut);
-  return responseDeleteRange && format(DEL, responseDeleteRange);
+  if (response.case === "responseRange") return format(GET, response.value);
+  if (response.case === "responsePut") return format(PUT, response.value);
+  return response.case === "responseDeleteRange" ? format(DEL, response.value) : undefined;
 }
 
 function formatPair(
-  given: Pair,
+  kv: KeyValue | undefined,
   { hex }: OutputStyle,
   parts: readonly ("key" | "value")[] = ["key", "value"],
 ): string {
-  const kv = decoded(given);
   return kv === undefined
     ? ""
     : parts.map((part) => `${(hex ? toHexEscapes : decodeRawText)(kv[part])}\n`).join("");
@@ -112,8 +115,7 @@ function formatPair(
 const toHexEscapes = (bytes: Uint8Array): string =>
   Buffer.from(bytes).toString("hex").replaceAll(/../g, "\\x$&");
 
-function pairFields(given: Pair, prefix = ""): FieldLine[] {
-  const kv = decoded(given);
+function pairFields(kv: KeyValue | undefined, prefix = ""): FieldLine[] {
   if (kv === undefined) return [];
   return [
     bytesField(`${prefix}Key`, kv.key),

@@ -1,5 +1,6 @@
 /** The formats of the responses of the member API. */
 
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import {
@@ -7,38 +8,37 @@ import {
   type Member,
   type MemberAddResponse,
   type MemberListResponse,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
 import { END_OF_ITEM, field, type HeaderResponse, headerFields, idField } from "./fields.ts";
 import { type Formats, responseFormats } from "./formats.ts";
 import { jsonList, jsonMessage, jsonObject } from "./json.ts";
 import { type OutputStyle, printsAs36 } from "./output-style.ts";
 import { rowFormats } from "./table.ts";
 
-export const MEMBERS = responseFormats(Cluster.MemberList, {
+export const MEMBERS = responseFormats(Cluster.method.memberList, {
   ...rowFormats<MemberListResponse, Member>(
     ({ members }) => members,
     [
-      ["ID", ({ id }) => formatId(id)],
+      ["ID", ({ ID }) => formatId(ID)],
       ["STATUS", ({ name }) => (name === "" ? "unstarted" : "started")],
       ["NAME", ({ name }) => name],
-      ["PEER ADDRS", ({ peerUrls }) => peerUrls.join(",")],
-      ["CLIENT ADDRS", ({ clientUrls }) => clientUrls.join(",")],
+      ["PEER ADDRS", ({ peerURLs }) => peerURLs.join(",")],
+      ["CLIENT ADDRS", ({ clientURLs }) => clientURLs.join(",")],
       ["IS LEARNER", ({ isLearner }) => isLearner],
     ],
   ),
   json: (response, style) =>
     style.hex && style.outputVersion !== "3.7"
       ? formatHexMembers(response, style)
-      : formatJson(Cluster.MemberList, response, style),
+      : formatJson(Cluster.method.memberList, response, style),
   fields: (response) => [
     ...headerFields(response),
     ...response.members.flatMap((member) => [
-      idField("ID", member.id),
+      idField("ID", member.ID),
       field("Name", goQuote(member.name)),
-      ...member.peerUrls.map((url) => field("PeerURL", goQuote(url))),
-      ...member.clientUrls.map((url) => field("ClientURL", goQuote(url))),
+      ...member.peerURLs.map((url) => field("PeerURL", goQuote(url))),
+      ...member.clientURLs.map((url) => field("ClientURL", goQuote(url))),
       field("IsLearner", member.isLearner),
       END_OF_ITEM,
     ]),
@@ -49,7 +49,11 @@ export const MEMBERS = responseFormats(Cluster.MemberList, {
  * The formats of a response to a membership change.
  * @param change The words between the member and the cluster, such as `removed from`.
  */
-export function changedFormats(method: RpcMethodInfo, id: bigint, change: string): Formats<HeaderResponse> {
+export function changedFormats<O extends DescMessage>(
+  method: { readonly output: O },
+  id: bigint,
+  change: string,
+): Formats<MessageShape<O> & HeaderResponse> {
   return {
     simple: (response) => formatChange(response, id, change),
     json: (response, style) => formatJson(method, response, style),
@@ -60,9 +64,9 @@ export function changedFormats(method: RpcMethodInfo, id: bigint, change: string
 export function addedFormats(name: string, peerUrls: string): Formats<MemberAddResponse> {
   return {
     simple(response, style) {
-      const { id = 0n, isLearner = false } = response.member ?? {};
+      const { ID: id = 0n, isLearner = false } = response.member ?? {};
       const members = response.members.flatMap((each) =>
-        each.peerUrls.map((url) => `${each.id === id ? name : each.name}=${url}`),
+        each.peerURLs.map((url) => `${each.ID === id ? name : each.name}=${url}`),
       );
       return `${formatChange(response, id, isLearner && printsAs36(style) ? "added as learner to" : "added to")}
 ETCD_NAME=${goQuote(name)}
@@ -71,7 +75,7 @@ ETCD_INITIAL_ADVERTISE_PEER_URLS=${goQuote(peerUrls)}
 ETCD_INITIAL_CLUSTER_STATE="existing"
 `;
     },
-    json: (response, style) => formatJson(Cluster.MemberAdd, response, style),
+    json: (response, style) => formatJson(Cluster.method.memberAdd, response, style),
   };
 }
 
@@ -81,8 +85,12 @@ function formatChange(response: HeaderResponse, id: bigint, change: string): str
   return `Member ${member} ${change} cluster ${cluster}\n`;
 }
 
-function formatJson({ responseName }: RpcMethodInfo, response: HeaderResponse, style: OutputStyle): string {
-  const text = jsonMessage(responseName, response);
+function formatJson<O extends DescMessage>(
+  { output }: { readonly output: O },
+  response: MessageShape<O>,
+  style: OutputStyle,
+): string {
+  const text = jsonMessage(output, response);
   if (!style.hex || style.outputVersion !== "3.7") return text;
   // The pattern cannot match inside a string value, because quotes are escaped there.
   return text.replaceAll(/(?<="(?:cluster_id|member_id|ID)":)\d+/g, (id) => formatHexId(BigInt(id)));
@@ -97,13 +105,13 @@ function formatHexMembers({ header: given, members }: MemberListResponse, style:
     member_id: formatHexId(given?.memberId),
     raft_term: given?.raftTerm ?? 0,
   };
-  const all = members.map(({ id, name, peerUrls, clientUrls }) =>
+  const all = members.map(({ ID, name, peerURLs, clientURLs }) =>
     jsonObject({
-      ID: formatHexId(id),
+      ID: formatHexId(ID),
       name: toGoJsonString(name),
-      peerURLs: jsonList(peerUrls.map(toGoJsonString)),
+      peerURLs: jsonList(peerURLs.map(toGoJsonString)),
       [printsAs36(style) ? "clientURLs" : "clientURLS"]:
-        clientUrls.length === 0 ? "null" : jsonList(clientUrls.map(toGoJsonString)),
+        clientURLs.length === 0 ? "null" : jsonList(clientURLs.map(toGoJsonString)),
     }),
   );
   return jsonObject({ header: jsonObject(head), ...(all.length > 0 && { members: jsonList(all) }) });

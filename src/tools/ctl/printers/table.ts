@@ -12,7 +12,7 @@ const ASCII = { top: "+++", middle: "+++", bottom: "+++", dash: "-", bar: "|" };
 const BOX = { top: "┌┬┐", middle: "├┼┤", bottom: "└┴┘", dash: "─", bar: "│" };
 
 /** A heading, and the function that fills its cell in each row. */
-export type Column<T> = readonly [heading: string, cell: (row: T) => string | number | boolean];
+export type Column<T> = readonly [heading: string, cell: (row: T) => string | number | bigint | boolean];
 
 /** The simple and the table format of a list. The simple format has a comma-separated line for each row. */
 export function rowFormats<R, T>(

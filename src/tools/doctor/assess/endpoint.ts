@@ -1,7 +1,7 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { describeProbeFailure, type ProbeFailure } from "#tools/server-probe.ts";
-import type { Member } from "#wire/proto/gen/rpc.ts";
+import type { Member } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts } from "../collect/health.ts";
 import { error, type Finding, unchecked } from "../finding.ts";

@@ -1,14 +1,16 @@
 /** Has a running cluster judged by what its client URLs reveal, and reports what doctor could not see there. */
 
+import { create } from "@bufbuild/protobuf";
 import { formatMemberLabel, sharesUrl } from "#agent/rules/members.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { plural } from "#lib/plural.ts";
 import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";
 import { judgeCluster, type Verdict } from "#wire/health/judge-cluster.ts";
 import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#wire/health/thresholds.ts";
+import { toNumber } from "#wire/proto/codec.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { type Member, newMember, type StatusResponse } from "#wire/proto/gen/rpc.ts";
-import { formatId, withHexId } from "#wire/proto/member-id.ts";
+import { type Member, MemberSchema, type StatusResponse } from "#wire/proto/gen/rpc_pb.ts";
+import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "../collect/health.ts";
 import {
@@ -48,7 +50,7 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
   );
   const leaderId = responding.find(({ serves }) => serves)?.status.leader;
   // Fall back to the ID, because etcd may reject the request for its member list if authentication is enabled.
-  const leader = members.find(({ id }) => id === leaderId)?.name || formatId(leaderId ?? 0n);
+  const leader = members.find(({ ID }) => ID === leaderId)?.name || formatId(leaderId ?? 0n);
   const needsLogin = endpoints.some(({ reason }) => reason === RPC_ERRORS.userEmpty.message);
   const verdict = input.isJudged || responding.length === 0 ? undefined : judgeEndpoints(input, responding);
   return {
@@ -78,8 +80,8 @@ export function assessRunningCluster(input: HealthInput): ReportSection {
   };
 }
 
-function isMemberEndpoint({ url, status }: EndpointFacts, { id, clientUrls }: Member): boolean {
-  return status === undefined ? clientUrls.includes(url) : id === status.header?.memberId;
+function isMemberEndpoint({ url, status }: EndpointFacts, { ID, clientURLs }: Member): boolean {
+  return status === undefined ? clientURLs.includes(url) : ID === status.header?.memberId;
 }
 
 export function isMute({ connection, isLate }: EndpointFacts): boolean {
@@ -93,7 +95,11 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
     input.members.length > 0
       ? input.members
       : responding.map(({ url, status }) =>
-          newMember({ id: status.header?.memberId ?? 0n, clientUrls: [url], isLearner: status.isLearner }),
+          create(MemberSchema, {
+            ID: status.header?.memberId ?? 0n,
+            clientURLs: [url],
+            isLearner: status.isLearner,
+          }),
         );
   const verdict = judgeCluster({
     hasAgents: false,
@@ -109,8 +115,8 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
   // A member need not have started yet if it is the examined one, or if its agent is still joining a cluster that serves.
   const joining = responding.some(({ serves }) => serves) ? findJoiningMember(input) : undefined;
   const expected = members
-    .filter((member) => member === joining || member.peerUrls.some((url) => newcomerUrls.includes(url)))
-    .map(({ name, id }) => name || formatId(id));
+    .filter((member) => member === joining || member.peerURLs.some((url) => newcomerUrls.includes(url)))
+    .map(({ name, ID }) => name || formatId(ID));
   const findings = verdict.findings.filter(
     ({ code, machines }) => code !== "member_unstarted" || !expected.includes(machines[0] ?? ""),
   );
@@ -118,18 +124,18 @@ function judgeEndpoints(input: HealthInput, responding: readonly RespondingEndpo
 }
 
 function toMemberFacts(member: Member, endpoint: EndpointFacts | undefined): MemberFacts {
-  const { id, name, isLearner, peerUrls, clientUrls } = member;
+  const { ID: id, name, isLearner, peerURLs, clientURLs } = member;
   const { status, connection, metrics, clock, serves = false, isAdvancing = false } = endpoint ?? {};
-  const isUnstarted = clientUrls.length === 0 && status === undefined;
+  const isUnstarted = clientURLs.length === 0 && status === undefined;
   const isHung = endpoint?.isLate === true || connection?.type === "unresponsive";
   const isRefused = connection?.type === "refused";
   const quotaBytes = metrics?.get("etcd_server_quota_backend_bytes") ?? 0;
   const leadership = status?.leader === id ? "leader" : "follower";
   return {
     id: formatId(id),
-    name: name || (clientUrls[0] ?? formatId(id)),
+    name: name || (clientURLs[0] ?? formatId(id)),
     isLearner,
-    addedAt: isUnstarted ? peerUrls.join(", ") : undefined,
+    addedAt: isUnstarted ? peerURLs.join(", ") : undefined,
     answers: status !== undefined || isHung,
     hasFailed: false,
     serves,
@@ -149,9 +155,9 @@ function toMemberFacts(member: Member, endpoint: EndpointFacts | undefined): Mem
     version: status?.version,
     clock,
     database: status && {
-      dbBytes: status.dbSize,
+      dbBytes: toNumber(status.dbSize),
       quotaBytes: quotaBytes > 0 ? quotaBytes : undefined,
-      revision: status.header?.revision,
+      revision: status.header && toNumber(status.header.revision),
       compactRevision: metrics?.get("etcd_debugging_mvcc_compact_revision"),
     },
   };
@@ -266,7 +272,7 @@ function findJoiningMember({
   joinRecord: record,
 }: Pick<HealthFacts, "members" | "joinRecord">): Member | undefined {
   if (typeof record !== "object" || record.step === "remove") return undefined;
-  return members.find((member) => sharesUrl(member, record));
+  return members.find(({ peerURLs }) => sharesUrl({ peerUrls: peerURLs }, record));
 }
 
 /**
@@ -279,10 +285,11 @@ function getStep({ step }: JoinRecord, member: Member | undefined): keyof typeof
   return member.isLearner ? "promote" : undefined;
 }
 
-function describeUnknownLearner(member: Member): Finding {
+function describeUnknownLearner({ ID, name, peerURLs, isLearner }: Member): Finding {
+  const member = { id: formatId(ID), name, peerUrls: peerURLs, clientUrls: [], isLearner };
   return unchecked(
     "join_unknown",
-    `${formatMemberLabel(withHexId(member))} is a learner; if \`quorate join\` added it, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
+    `${formatMemberLabel(member)} is a learner; if \`quorate join\` added it, it is at step ${STEPS[member.name === "" ? "start" : "promote"]}`,
     `run \`etcdctl --user root get ${JOIN_RECORD_KEY}\`, which doctor could not read; if the key is missing, promote the learner yourself`,
   );
 }

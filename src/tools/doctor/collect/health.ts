@@ -7,9 +7,8 @@ import { identifyServer, type OtherServer } from "#tools/identify-server.ts";
 import type { ServerProbe } from "#tools/server-probe.ts";
 import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
 import type { ClockFacts } from "#wire/health/facts.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { decoded } from "#wire/proto/wire.ts";
 import { hasTokenName } from "../assess/token-names.ts";
 import { resolveHost } from "../dns-query.ts";
 import { getUrlHost } from "../hosts.ts";
@@ -64,14 +63,14 @@ export async function queryHealth(urls: readonly string[], probe: ServerProbe): 
   const members = await listMembers(given, probe);
   const known = new Set(given.map(({ status }) => status?.header?.memberId));
   const others = members
-    .filter(({ id, clientUrls }) => !known.has(id) && clientUrls.every((url) => !urls.includes(url)))
-    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+    .filter(({ ID, clientURLs }) => !known.has(ID) && clientURLs.every((url) => !urls.includes(url)))
+    .flatMap(({ clientURLs }) => clientURLs.slice(0, 1));
   const endpoints = [...given, ...(await queryAll(others))];
   const peerUrls = (members.length > 1 ? members : []).flatMap((member) =>
-    member.peerUrls.filter((peerUrl) =>
+    member.peerURLs.filter((peerUrl) =>
       endpoints.some(
         ({ url, status }) =>
-          status?.header?.memberId === member.id && getUrlHost(url) === getUrlHost(peerUrl),
+          status?.header?.memberId === member.ID && getUrlHost(url) === getUrlHost(peerUrl),
       ),
     ),
   );
@@ -79,7 +78,7 @@ export async function queryHealth(urls: readonly string[], probe: ServerProbe): 
   const connections = await Promise.all(
     peerUrls.map((url) => probeConnection(url.replace(/^https/, "http"), probe.tls, PEER_PORT_MS, false)),
   );
-  const named = (members.length > 1 ? members : []).flatMap((member) => member.peerUrls).filter(hasTokenName);
+  const named = (members.length > 1 ? members : []).flatMap((member) => member.peerURLs).filter(hasTokenName);
   const addresses = await Promise.all(named.map((url) => resolveHost(getUrlHost(url))));
   return {
     members,
@@ -102,7 +101,7 @@ async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointF
     clock: undefined,
   };
   if (connection.type !== "connected") return facts;
-  const status = await probe.call(url, rpc.Maintenance.Status, {});
+  const status = await probe.call(url, rpc.Maintenance.method.status, {});
   if (status instanceof RpcError) {
     const isLate = status.code === Code.deadlineExceeded;
     return { ...facts, reason: status.message, isLate, other: await identifyServer(url, probe) };
@@ -122,7 +121,7 @@ async function queryEndpoint(url: string, probe: ServerProbe): Promise<EndpointF
 
 /** Tries a linearizable read. etcd checks the permissions only after a majority has confirmed the read. */
 async function tryRead(url: string, probe: ServerProbe): Promise<boolean> {
-  const range = await probe.call(url, rpc.KV.Range, rpc.newRangeRequest({ key: Uint8Array.of(0) }));
+  const range = await probe.call(url, rpc.KV.method.range, { key: Uint8Array.of(0) });
   if (!(range instanceof RpcError)) return true;
   return range.code === Code.permissionDenied || range.message === RPC_ERRORS.userEmpty.message;
 }
@@ -133,9 +132,9 @@ async function listMembers(
   probe: ServerProbe,
 ): Promise<readonly rpc.Member[]> {
   for (const { url } of endpoints.filter(({ status }) => status !== undefined)) {
-    const list = await probe.call(url, rpc.Cluster.MemberList, { linearizable: false });
+    const list = await probe.call(url, rpc.Cluster.method.memberList, { linearizable: false });
     // `etcd grpc-proxy` lists itself instead of the members, without an ID.
-    if (!(list instanceof RpcError) && list.members.some(({ id }) => id !== 0n)) return list.members;
+    if (!(list instanceof RpcError) && list.members.some(({ ID }) => ID !== 0n)) return list.members;
   }
   return [];
 }
@@ -145,10 +144,10 @@ async function readJoinRecord(
   probe: ServerProbe,
 ): Promise<HealthFacts["joinRecord"]> {
   const voter = endpoints.find(({ status }) => status?.isLearner === false);
-  const request = rpc.newRangeRequest({ key: utf8Encode(JOIN_RECORD_KEY), serializable: true });
-  const range = voter && (await probe.call(voter.url, rpc.KV.Range, request));
+  const request = { key: utf8Encode(JOIN_RECORD_KEY), serializable: true };
+  const range = voter && (await probe.call(voter.url, rpc.KV.method.range, request));
   if (range === undefined || range instanceof RpcError) return "unreadable";
-  const pair = decoded(range.kvs[0]);
+  const pair = range.kvs[0];
   return pair && parseJoinRecord(utf8Decode(pair.value));
 }
 
@@ -168,7 +167,7 @@ async function watchProgress(endpoint: EndpointFacts, probe: ServerProbe): Promi
   const { url, status, serves } = endpoint;
   if (serves || status === undefined || status.leader === 0n || status.isLearner) return endpoint;
   await pause(CATCH_UP_MS);
-  const later = await probe.call(url, rpc.Maintenance.Status, {});
+  const later = await probe.call(url, rpc.Maintenance.method.status, {});
   if (later instanceof RpcError) return endpoint;
   return { ...endpoint, isAdvancing: later.raftAppliedIndex > status.raftAppliedIndex };
 }

@@ -9,7 +9,7 @@ import { toDialTarget } from "#wire/client/dial-target.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
-import { Health } from "#wire/proto/gen/health.ts";
+import { Health } from "#wire/proto/gen/health_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import { NEEDS_HTTPS, type OutsideFacts } from "../assess/outside.ts";
 import { resolveHost } from "../dns-query.ts";
@@ -40,7 +40,9 @@ export async function probeFromOutside(url: string, probe: ServerProbe): Promise
     fetchPath("/health"),
     fetchPath("/about").then((response) => parseAbout(response?.body ?? "")),
     fetchPath("/metrics"),
-    isConnected ? withoutVerification(probe).call(withPort(url), Health.Check, { service: "" }) : undefined,
+    isConnected
+      ? withoutVerification(probe).call(withPort(url), Health.method.check, { service: "" })
+      : undefined,
   ]);
   const fetchPlain = async (path: string) =>
     secure && about?.public ? get(`http://${joinHostPort(host, 80)}`, path, probe) : undefined;

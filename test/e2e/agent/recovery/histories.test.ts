@@ -1,4 +1,5 @@
 /** Records random histories as pieces, restores them, and compares the result with what the member served back then. */
+
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -26,13 +27,14 @@ import {
   deleteOp,
   putOp,
 } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import { CompareTarget, KV, Lease } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 import { type Call, openCalls, startChain } from "./member-chain.ts";
 
 const RESTORED_REVISION = 2e12;
-const LONG_TTL = 1000;
-const SHORT_TTL = 2;
+const LONG_TTL = 1000n;
+const SHORT_TTL = 2n;
 const RESTORES = 3;
 
 /** Writes at random, and remembers the keys at each revision that it sees. */
@@ -59,9 +61,9 @@ class History {
   }
 
   async read(): Promise<void> {
-    const { header, kvs } = await this.call(KV.Range, buildRange("\0", "\0"));
-    this.revision = header?.revision ?? 0;
-    this.states.set(this.revision, kvs as KeyValue[]);
+    const { header, kvs } = await this.call(KV.method.range, buildRange("\0", "\0"));
+    this.revision = toNumber(header?.revision ?? 0n);
+    this.states.set(this.revision, kvs);
   }
 
   async #writeOnce(): Promise<unknown> {
@@ -71,25 +73,28 @@ class History {
     const value = "\xff".repeat(random.pick([0, 3, 5000])) + this.revision;
     const lease = random.pick([0n, 0n, ...this.#leases.slice(-3)]);
     const kind = random.below(100);
-    if (kind < 50) return this.call(KV.Put, buildPut(drawKey(), value, { lease }));
+    if (kind < 50) return this.call(KV.method.put, buildPut(drawKey(), value, { lease }));
     if (kind < 70) {
-      const isMissing = buildCompare(drawKey(), { target: CompareTarget.version, version: 0 });
+      const isMissing = buildCompare(drawKey(), {
+        target: Compare_CompareTarget.VERSION,
+        targetUnion: { case: "version", value: 0n },
+      });
       const both = [putOp(drawKey("b"), value, { lease }), deleteOp("c/", "c0"), putOp(drawKey("a"), value)];
       return this.call(
-        KV.Txn,
+        KV.method.txn,
         buildTxn(both, [isMissing], [putOp(drawKey("c"), value), deleteOp(drawKey("a"))]),
       );
     }
-    if (kind < 80) return this.call(KV.DeleteRange, buildDelete(drawKey()));
+    if (kind < 80) return this.call(KV.method.deleteRange, buildDelete(drawKey()));
     const folder = drawFolder();
-    if (kind < 85) return this.call(KV.DeleteRange, buildDelete(`${folder}/`, `${folder}0`));
-    if (kind < 88) return this.call(Lease.LeaseRevoke, { id: lease });
+    if (kind < 85) return this.call(KV.method.deleteRange, buildDelete(`${folder}/`, `${folder}0`));
+    if (kind < 88) return this.call(Lease.method.leaseRevoke, { ID: lease });
     // Leases with an odd ID are short.
     this.#granted += BigInt(random.between(1, 2));
     this.#leases.push(this.#granted);
-    return this.call(Lease.LeaseGrant, {
-      id: this.#granted,
-      ttl: this.#granted % 2n === 1n ? SHORT_TTL : LONG_TTL,
+    return this.call(Lease.method.leaseGrant, {
+      ID: this.#granted,
+      TTL: this.#granted % 2n === 1n ? SHORT_TTL : LONG_TTL,
     });
   }
 }
@@ -119,8 +124,8 @@ async function startLink(lab: Lab, target: number) {
   return { url: `http://127.0.0.1:${port}`, setCut };
 }
 
-const describeKeys = (kvs: readonly unknown[] | undefined): readonly string[] =>
-  (kvs as readonly KeyValue[]).map(
+const describeKeys = (kvs: readonly KeyValue[] | undefined): readonly string[] | undefined =>
+  kvs?.map(
     ({ key, value, createRevision, modRevision, version, lease }) =>
       `${decodeLatin1(key)} created ${createRevision} modified ${modRevision} version ${version} lease ${lease} ${decodeLatin1(value)}`,
   );
@@ -128,23 +133,26 @@ const describeKeys = (kvs: readonly unknown[] | undefined): readonly string[] =>
 /** Checks a member that was restored to a revision whose keys were `expected`. */
 async function checkRestored(call: Call, expected: readonly KeyValue[]): Promise<void> {
   // Read at the first revision, because the short leases begin to expire at once.
-  const { kvs } = await call(KV.Range, buildRange("\0", "\0", { revision: RESTORED_REVISION }));
+  const { kvs } = await call(
+    KV.method.range,
+    buildRange("\0", "\0", { revision: BigInt(RESTORED_REVISION) }),
+  );
   expect(describeKeys(kvs)).toEqual(describeKeys(expected));
   const lasting = expected.filter(({ lease }) => lease % 2n === 0n);
   for (const [id, keys] of Map.groupBy(lasting, ({ lease }) => lease)) {
     if (id === 0n) continue;
-    const lease = await call(Lease.LeaseTimeToLive, { id, keys: true });
+    const lease = await call(Lease.method.leaseTimeToLive, { ID: id, keys: true });
     expect(lease.keys.map((key) => decodeLatin1(key)).toSorted()).toEqual(
       keys.map(({ key }) => decodeLatin1(key)),
     );
     // The second TTL is for a lease that was revoked before the recorder could ask.
-    expect([LONG_TTL, 60]).toContain(lease.grantedTtl);
+    expect([LONG_TTL, 60n]).toContain(lease.grantedTTL);
   }
   // A later write takes its version and its first revision from the member's index, not from the stored value.
   for (const { key, createRevision, version } of lasting) {
-    await call(KV.Put, buildPut(decodeLatin1(key)));
-    expect((await call(KV.Range, buildRange(decodeLatin1(key)))).kvs).toMatchObject([
-      { createRevision, version: version + 1 },
+    await call(KV.method.put, buildPut(decodeLatin1(key)));
+    expect((await call(KV.method.range, buildRange(decodeLatin1(key)))).kvs).toMatchObject([
+      { createRevision, version: version + 1n },
     ]);
   }
 }
@@ -181,7 +189,7 @@ test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4", "etcd 3.6", "quorate
     const link = await startLink(lab, member.clientPort);
     const history = new History(openCalls(lab, member), random);
     const compact = (revision: number): Promise<unknown> =>
-      history.call(KV.Compact, { revision, physical: true });
+      history.call(KV.method.compact, { revision: BigInt(revision), physical: true });
     for (const command of ["user add root:secret", "user grant-role root root"]) await ctl(command);
     await history.write(60);
     await compact(history.revision - 5);
@@ -208,8 +216,8 @@ test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4", "etcd 3.6", "quorate
     // A compaction during a break leaves a gap, which must end the chain.
     const last = history.revision;
     link.setCut(true);
-    for (const key of ["x", "y"]) await history.call(KV.Put, buildPut(key));
-    await compact((await history.call(KV.Put, buildPut("z"))).header?.revision ?? 0);
+    for (const key of ["x", "y"]) await history.call(KV.method.put, buildPut(key));
+    await compact(toNumber((await history.call(KV.method.put, buildPut("z"))).header?.revision ?? 0n));
     link.setCut(false);
     expect(String(await chain.ended)).toContain("have been compacted");
 
@@ -237,7 +245,7 @@ test.for(selectPrograms("etcd 3.7", "etcd 3.5", "etcd 3.4", "etcd 3.6", "quorate
     await member.program.waitForOutput(READY);
     const call = openCalls(lab, member);
     for (const revision of seen) {
-      const { kvs } = await call(KV.Range, buildRange("\0", "\0", { revision }));
+      const { kvs } = await call(KV.method.range, buildRange("\0", "\0", { revision: BigInt(revision) }));
       expect(describeKeys(kvs), `revision ${revision}`).toEqual(describeKeys(history.states.get(revision)));
     }
     expect(seen.length).toBeGreaterThan(150);

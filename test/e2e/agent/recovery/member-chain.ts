@@ -1,5 +1,7 @@
 /** Runs the agent's jobs for a backup and its pieces against one member, without the rest of the agent. */
+
 import { join } from "node:path";
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { PIECES_MEMORY_MIB, runBackupJob } from "#agent/backup/jobs/run-job.ts";
 import { readClusterHead } from "#agent/backup/save-snapshot.ts";
@@ -14,12 +16,15 @@ import type { Lab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { formatId } from "#wire/proto/member-id.ts";
+import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 
-export type Call = <Q, R>(method: ClientMethod<Q, R>, request: Q) => Promise<R>;
+export type Call = <I extends DescMessage, O extends DescMessage>(
+  method: RpcMethod<I, O>,
+  request: MessageInitShape<I>,
+) => Promise<MessageShape<O>>;
 
 /** Logs in as root, with the password "secret", if the member has users. */
 function connect(lab: Lab, { clientUrl }: Member): MemberConnection {

@@ -1,4 +1,5 @@
 /** Undoing the deletion of a prefix while the cluster serves. */
+
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +11,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { KV, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
 
 const KEYS = 100_000;
 const KEYS_PER_TRANSACTION = 100;
@@ -42,8 +43,8 @@ function keepWriting(variables: ClientVariables): () => Promise<{ written: numbe
   const stopped = new AbortController();
   const write = async (): Promise<void> => {
     for (; !stopped.signal.aborted; await sleep(20)) {
-      const request = newPutRequest({ key: Buffer.from(`/other/${result.written}`) });
-      await client.call(KV.Put, request, performance.now() + 5000).then(
+      const request = { key: Buffer.from(`/other/${result.written}`) };
+      await client.call(KV.method.put, request, performance.now() + 5000).then(
         () => (result.written += 1),
         (error: unknown) => result.failures.push(String(error)),
       );

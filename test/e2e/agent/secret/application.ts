@@ -1,10 +1,11 @@
 /** Writes new keys through every member. Each member has its own loop, so a pause is the cluster's and not a failover's. */
+
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { KV, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
 
 const PAUSE_MS = 200;
 const WRITE_TIMEOUT_MS = 2000;
@@ -46,11 +47,7 @@ export class Application {
       while (!this.#isStopped && folder === this.credentials) {
         await pause(PAUSE_MS);
         const key = `written/${this.#count++}`;
-        await connection.call(
-          KV.Put,
-          newPutRequest({ key: Buffer.from(key) }),
-          performance.now() + WRITE_TIMEOUT_MS,
-        );
+        await connection.call(KV.method.put, { key: Buffer.from(key) }, performance.now() + WRITE_TIMEOUT_MS);
         this.acknowledged.push({ key, atMs: performance.now() });
       }
     } catch (error) {

@@ -1,4 +1,5 @@
 /** Two front ends over one real etcd: what they must agree on, and what they say when the etcd is full, down or restored. */
+
 import { Resolver } from "node:dns/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -9,7 +10,6 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { utf8, V3TestClient } from "#test/unit/discovery/v3/client.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 
 async function statuses({ url }: Quorate, ...paths: readonly string[]): Promise<number[]> {
   return Promise.all(paths.map(async (path) => (await fetch(new URL(path, url))).status));
@@ -85,12 +85,15 @@ test("front ends agree, delete expired tokens, and report a store that is down o
   const token = new URL(await a.newToken("size=1")).pathname;
   const key = `/_etcd/registry${token}/members/a1`;
   const watch = new V3TestClient(b.url).watch();
-  watch.send({ createRequest: newWatchCreateRequest({ key: utf8(key) }) });
-  expect(await watch.next()).toMatchObject({ created: true, header: { revision: 2 } });
+  watch.send({ case: "createRequest", value: { key: utf8(key) } });
+  expect(await watch.next()).toMatchObject({ created: true, header: { revision: 2n } });
   expect(await new V3TestClient(a.url).put(key, "a=http://10.0.0.1:2380")).toMatchObject({
-    header: { revision: 3 },
+    header: { revision: 3n },
   });
-  expect(await watch.next()).toMatchObject({ header: { revision: 3 }, events: [{ kv: { modRevision: 3 } }] });
+  expect(await watch.next()).toMatchObject({
+    header: { revision: 3n },
+    events: [{ kv: { modRevision: 3n } }],
+  });
   await eventually(
     "the serials agree",
     async () => observe(await querySerial(a)) === observe(await querySerial(b)) || undefined,

@@ -12,6 +12,7 @@ import { V3Machine } from "#etcd/state/v3-machine.ts";
 import { BUCKETS } from "#etcd/storage/backend.ts";
 import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
 import { readContents } from "#etcd/wal/contents.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { EntryType } from "#raft/message.ts";
@@ -20,9 +21,9 @@ import { type Member, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { dumpBackend, OPTIONS } from "#test/unit/etcd/state/support/member.ts";
-import { decodeUser, encodeUser } from "#wire/proto/gen/auth.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { UserSchema } from "#wire/proto/gen/auth_pb.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 
 /** The number of random requests in one run. */
 const REQUESTS = 600;
@@ -236,7 +237,11 @@ async function makeHistory(member: Member, looksInside: boolean): Promise<void> 
 function toComparable(backend: MemoryBackend, areHashesOwn: boolean): readonly string[] {
   if (areHashesOwn) {
     for (const [user, stored] of backend.entries("authUsers"))
-      backend.put("authUsers", user, encodeUser({ ...decodeUser(stored), password: EMPTY_BYTES }));
+      backend.put(
+        "authUsers",
+        user,
+        encodeMessage(UserSchema, { ...decodeMessage(UserSchema, stored), password: EMPTY_BYTES }),
+      );
   }
   return dumpBackend(backend).filter((line) => /^(alarm|auth\w*|key|lease|meta ".*CompactRev") /.test(line));
 }

@@ -1,11 +1,13 @@
 /** A client that asks for more than the memory budget at once is delayed, but gets every response. */
+
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
 import { quorateNode } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 
 const CONNECTIONS = 40;
 const VALUE_BYTES = 1_400_000;
@@ -35,10 +37,10 @@ test("large ranges and watches on many connections all complete despite throttli
   };
   await (await post("kv/put", { key: btoa("k"), value: btoa("v".repeat(VALUE_BYTES)) })).text();
   const key = Buffer.from("k");
-  const createRequest = rpc.newWatchCreateRequest({ key, startRevision: 1 });
+  const requestUnion = { case: "createRequest", value: { key, startRevision: 1n } } as const;
   const reads = Array.from({ length: CONNECTIONS }, () => [
-    call("KV/Range", rpc.encodeRangeRequest(rpc.newRangeRequest({ key }))),
-    call("Watch/Watch", rpc.encodeWatchRequest(rpc.newWatchRequest({ createRequest }))),
+    call("KV/Range", encodeMessage(rpc.RangeRequestSchema, { key })),
+    call("Watch/Watch", encodeMessage(rpc.WatchRequestSchema, { requestUnion })),
     post("kv/range", { key: btoa("k") }).then(({ body }) => receivesValue(body)),
     post("watch", { create_request: { key: btoa("k"), start_revision: 1 } }).then(({ body }) =>
       receivesValue(body),

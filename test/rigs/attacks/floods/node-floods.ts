@@ -1,30 +1,30 @@
 /** A flood of each method and route of a node, and the data that makes their requests expensive. */
 
+import { type DescMethod, fromJson, type JsonObject } from "@bufbuild/protobuf";
 import { callOnce, GrpcConnection } from "#bench/load/grpc-connection.ts";
-import { must } from "#lib/assert.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
 import { grpcCodeToHttpStatus } from "#node/api/v3/gateway/http-status.ts";
 import { SNAPSHOT_PATHS } from "#node/peer/snapshot-format.ts";
 import { MessageType, raftMessage } from "#raft/message.ts";
-import { encodeMessage } from "#raft/raftpb.ts";
+import { encodeMessage as encodeRaftMessage } from "#raft/raftpb.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
-import { newPermission } from "#wire/proto/gen/auth.ts";
-import { MESSAGES } from "#wire/proto/gen/descriptors.ts";
-import { Election, newLeaderKey } from "#wire/proto/gen/election.ts";
-import { Health } from "#wire/proto/gen/health.ts";
-import { encodeLeaseInternalRequest } from "#wire/proto/gen/lease.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { Health } from "#wire/proto/gen/health_pb.ts";
+import { LeaseInternalRequestSchema } from "#wire/proto/gen/lease_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
-import { buildHttpRequest, toFolderRange } from "../requests.ts";
+import { buildHttpRequest } from "../requests.ts";
 import { HOST, postV3, send, sendOk } from "../traffic.ts";
 import { buildHttpFloods, EVENTS, type Flood, type Floods, type HttpTable } from "./flood.ts";
 
-type Fields = Readonly<Record<string, unknown>>;
+/** A request as JSON. The floods over gRPC convert it, which fails for a misspelt name. */
+type Fields = JsonObject;
 
 interface Arguments extends Pick<Flood, "needsOwnVictim"> {
   readonly fields?: Fields | ((facts: Facts, n: number) => Fields);
@@ -35,19 +35,18 @@ const KEYS = 10_000;
 const V2_KEYS = 1000;
 const VALUE_BYTES = 400;
 const LARGE_VALUE_BYTES = 1_000_000;
-const LEASE = 1n;
+const LEASE = 1;
 const PUTS_PER_TXN = 25;
 
-const bytes = (text: string): Buffer => Buffer.from(text);
+const toFolderRange = (folder: string): Fields => ({ key: btoa(`${folder}/`), rangeEnd: btoa(`${folder}0`) });
 const ALL_KEYS = toFolderRange("many");
 const SORTED = { ...ALL_KEYS, sortTarget: 4, sortOrder: 2 };
-const COUNT = rpc.newRequestOp({ requestRange: rpc.newRangeRequest({ ...ALL_KEYS, countOnly: true }) });
+const COUNT = { requestRange: { ...ALL_KEYS, countOnly: true } };
 const USER = { name: "user", password: "password" };
-const PERMISSION = { name: "role", perm: newPermission(ALL_KEYS) };
-const NO_MEMBER = { fields: { id: 1n }, rejection: Code.notFound };
-const MISSING = { fields: { name: "none", role: "none" }, rejection: Code.failedPrecondition };
-const leaderKey = (rev: number) =>
-  newLeaderKey({ name: bytes("vote"), key: bytes("vote/1"), rev, lease: LEASE });
+const PERMISSION = { name: "role", perm: ALL_KEYS };
+const NO_MEMBER = { fields: { ID: 1 }, rejection: Code.notFound };
+const NO_ROLE = { fields: { role: "none" }, rejection: Code.failedPrecondition };
+const leaderKey = (rev: number) => ({ name: btoa("vote"), key: btoa("vote/1"), rev, lease: LEASE });
 
 /**
  * The arguments for each method. A method without an entry gets an empty request. A name in brackets adds another flood
@@ -56,58 +55,56 @@ const leaderKey = (rev: number) =>
 const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   "KV/Range": { fields: ALL_KEYS },
   "KV/Range (sorted)": { fields: { ...SORTED, limit: 1 } },
-  "KV/Range (one key)": { fields: { key: bytes("many/1") } },
+  "KV/Range (one key)": { fields: { key: btoa("many/1") } },
   "KV/RangeStream": { fields: ALL_KEYS },
-  "KV/Put": { fields: { key: bytes("put"), value: Buffer.alloc(100) } },
+  "KV/Put": { fields: { key: btoa("put"), value: btoa("\0".repeat(100)) } },
   "KV/DeleteRange": { fields: { ...toFolderRange("none"), prevKv: true } },
   "KV/Txn": { fields: { success: Array.from({ length: 128 }, () => COUNT) } },
   "KV/Txn (write)": {
     fields: {
-      compare: [
-        rpc.newCompare({ ...ALL_KEYS, target: rpc.CompareTarget.value, result: 3, value: bytes("x") }),
-      ],
-      success: [rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: bytes("txn") }) })],
+      compare: [{ ...ALL_KEYS, target: "VALUE", result: 3, value: btoa("x") }],
+      success: [{ requestPut: { key: btoa("txn") } }],
     },
   },
   "KV/Compact": { fields: (_, n) => ({ revision: n + 1 }), rejection: Code.outOfRange, needsOwnVictim: true },
-  "Watch/Watch": { fields: { createRequest: rpc.newWatchCreateRequest({ ...ALL_KEYS, startRevision: 1 }) } },
-  "Lease/LeaseGrant": { fields: { ttl: 3600 } },
-  "Lease/LeaseRevoke": { fields: { id: 2n }, rejection: Code.notFound },
-  "Lease/LeaseKeepAlive": { fields: { id: LEASE } },
-  "Lease/LeaseTimeToLive": { fields: { id: LEASE, keys: true } },
+  "Watch/Watch": { fields: { createRequest: { ...ALL_KEYS, startRevision: 1 } } },
+  "Lease/LeaseGrant": { fields: { TTL: 3600 } },
+  "Lease/LeaseRevoke": { fields: { ID: 2 }, rejection: Code.notFound },
+  "Lease/LeaseKeepAlive": { fields: { ID: LEASE } },
+  "Lease/LeaseTimeToLive": { fields: { ID: LEASE, keys: true } },
   // These requests would change the cluster, so they name an invalid member or repeat its state.
   "Cluster/MemberAdd": {
-    fields: ({ peerUrl }) => ({ peerUrls: [peerUrl], isLearner: true }),
+    fields: ({ peerUrl = "" }) => ({ peerURLs: [peerUrl], isLearner: true }),
     rejection: Code.failedPrecondition,
   },
   "Cluster/MemberRemove": NO_MEMBER,
   "Cluster/MemberUpdate": {
-    fields: ({ member, peerUrl }) => ({ id: BigInt(member ?? 0), peerUrls: [peerUrl] }),
+    fields: ({ member, peerUrl = "" }) => ({ ID: member ?? 0, peerURLs: [peerUrl] }),
   },
   "Cluster/MemberList": { fields: { linearizable: true } },
   "Cluster/MemberPromote": NO_MEMBER,
-  "Maintenance/MoveLeader": { fields: ({ member }) => ({ targetId: BigInt(member ?? 0) }) },
+  "Maintenance/MoveLeader": { fields: ({ member }) => ({ targetID: member ?? 0 }) },
   "Maintenance/Downgrade": { fields: { version: "3.0" }, rejection: Code.invalidArgument },
   // The victim has no root user, so authentication stays off.
   "Auth/AuthEnable": { rejection: Code.failedPrecondition },
   "Auth/Authenticate": { fields: USER, rejection: Code.failedPrecondition },
   "Auth/UserAdd": { fields: USER, rejection: Code.failedPrecondition },
-  "Auth/UserGet": { fields: USER },
-  "Auth/UserDelete": MISSING,
+  "Auth/UserGet": { fields: { name: USER.name } },
+  "Auth/UserDelete": { fields: { name: "none" }, rejection: Code.failedPrecondition },
   "Auth/UserChangePassword": { fields: USER },
   "Auth/UserGrantRole": { fields: { user: "user", role: "role" } },
-  "Auth/UserRevokeRole": MISSING,
+  "Auth/UserRevokeRole": { ...NO_ROLE, fields: { name: "none", role: "none" } },
   "Auth/RoleAdd": { fields: (_, n) => ({ name: `role${n}` }), rejection: Code.failedPrecondition },
   "Auth/RoleGet": { fields: { role: "role" } },
-  "Auth/RoleDelete": MISSING,
+  "Auth/RoleDelete": NO_ROLE,
   "Auth/RoleGrantPermission": { fields: PERMISSION },
-  "Auth/RoleRevokePermission": MISSING,
-  "Lock/Lock": { fields: { name: bytes("lock"), lease: LEASE } },
-  "Lock/Unlock": { fields: { key: bytes("lock/1") } },
-  "Election/Campaign": { fields: { name: bytes("vote"), lease: LEASE } },
+  "Auth/RoleRevokePermission": NO_ROLE,
+  "Lock/Lock": { fields: { name: btoa("lock"), lease: LEASE } },
+  "Lock/Unlock": { fields: { key: btoa("lock/1") } },
+  "Election/Campaign": { fields: { name: btoa("vote"), lease: LEASE } },
   "Election/Proclaim": { fields: ({ electedAt }) => ({ leader: leaderKey(Number(electedAt)) }) },
-  "Election/Leader": { fields: { name: bytes("vote") } },
-  "Election/Observe": { fields: { name: bytes("vote") } },
+  "Election/Leader": { fields: { name: btoa("vote") } },
+  "Election/Observe": { fields: { name: btoa("vote") } },
   "Election/Resign": { fields: { leader: leaderKey(1) } },
 };
 
@@ -120,7 +117,7 @@ const PEER = {
   port: "peerPort",
   headers: { "X-Etcd-Cluster-Id": "{cluster}", "X-Server-Version": "3.5.0" },
 } as const;
-const LEASE_KEYS = rpc.newLeaseTimeToLiveRequest({ id: LEASE, keys: true });
+const LEASE_KEYS = { ID: BigInt(LEASE), keys: true };
 const CHECKS = ["/livez", "/livez/serializable_read", "/readyz"].concat(
   ["data_corruption", "serializable_read", "linearizable_read", "non_learner"].map(
     (name) => `/readyz/${name}`,
@@ -184,14 +181,14 @@ const PEER_ROUTES: HttpTable = [
   ["GET /quorate/status", PEER],
   ["GET /members/hashkv", { ...PEER, body: "{}", busy: 500 }],
   ["POST /members/promote/1", { ...PEER, rejection: 404 }],
-  ["POST /leases", { ...PEER, body: rpc.encodeLeaseKeepAliveRequest({ id: LEASE }) }],
+  ["POST /leases", { ...PEER, body: encodeMessage(rpc.LeaseKeepAliveRequestSchema, { ID: BigInt(LEASE) }) }],
   [
     "POST /leases/internal",
-    { ...PEER, body: encodeLeaseInternalRequest({ leaseTimeToLiveRequest: LEASE_KEYS }) },
+    { ...PEER, body: encodeMessage(LeaseInternalRequestSchema, { LeaseTimeToLiveRequest: LEASE_KEYS }) },
   ],
   [
     "POST /raft",
-    { ...PEER, body: encodeMessage(raftMessage(MessageType.heartbeatResp, 1n, 2n, 1)), rejection: 500 },
+    { ...PEER, body: encodeRaftMessage(raftMessage(MessageType.heartbeatResp, 1n, 2n, 1)), rejection: 500 },
   ],
   ["POST /raft/snapshot", { ...PEER, body: Buffer.alloc(8), rejection: 400 }],
   [`GET ${SNAPSHOT_PATHS.sqlite}`, PEER],
@@ -202,9 +199,7 @@ const PEER_ROUTES: HttpTable = [
 ];
 
 export const NODE_FLOODS: Floods = {
-  ...Object.fromEntries(
-    [...METHODS, ...Object.values(Health)].flatMap((method) => buildMethodFloods(method)),
-  ),
+  ...Object.fromEntries([...METHODS, ...Health.methods].flatMap((method) => buildMethodFloods(method))),
   ...Object.fromEntries(
     Object.entries(GATEWAY_ROUTES).flatMap(([path, method]) => buildMethodFloods(method, path)),
   ),
@@ -216,8 +211,8 @@ export const NODE_FLOODS: Floods = {
  * Builds the floods of one method.
  * @param path The route in the JSON gateway, or undefined for gRPC.
  */
-function buildMethodFloods(method: RpcMethodInfo, path?: string): [string, Flood][] {
-  const name = method.path.slice(method.path.lastIndexOf(".") + 1);
+function buildMethodFloods(method: DescMethod, path?: string): [string, Flood][] {
+  const name = `${method.parent.name}/${method.name}`;
   const variants = Object.keys(ARGUMENTS).filter((key) => key.startsWith(`${name} (`));
   return [name, ...variants].map((key) => {
     const { fields = {}, rejection, needsOwnVictim } = ARGUMENTS[key] ?? {};
@@ -229,16 +224,12 @@ function buildMethodFloods(method: RpcMethodInfo, path?: string): [string, Flood
       const request = (victim: Victim, n: number) => encode(method, getFields(victim, n));
       return [
         `node grpc ${key}`,
-        { ...common, protocol: "grpc", route: method.path, request, rejection, busy },
+        { ...common, protocol: "grpc", route: getMethodPath(method), request, rejection, busy },
       ];
     }
     const route = `POST ${path}`;
     const request = (victim: Victim, n: number): Buffer =>
-      buildHttpRequest(
-        route,
-        JSON.stringify(toGatewayJson(getFields(victim, n), method.requestName)),
-        JSON_BODY,
-      );
+      buildHttpRequest(route, JSON.stringify(getFields(victim, n)), JSON_BODY);
     const flood = {
       ...common,
       protocol: "http",
@@ -251,36 +242,24 @@ function buildMethodFloods(method: RpcMethodInfo, path?: string): [string, Flood
   });
 }
 
-function encode({ requestName }: RpcMethodInfo, fields: Fields): Uint8Array {
-  if (Object.keys(fields).length === 0) return Buffer.alloc(0);
-  return must(MESSAGES[requestName], () => `${requestName} has no descriptor`).encode(fields);
-}
-
-function toGatewayJson(value: unknown, type = ""): unknown {
-  if (value instanceof Uint8Array)
-    return value.length === 0 ? undefined : Buffer.from(value).toString("base64");
-  if (Array.isArray(value)) return value.map((item) => toGatewayJson(item, type));
-  if (typeof value !== "object") return typeof value === "bigint" ? String(value) : value || undefined;
-  const fields = MESSAGES[type]?.fields ?? [];
-  return Object.fromEntries(
-    fields.map((field) => [field.name, toGatewayJson((value as Fields)[field.property], field.type)]),
-  );
+function encode({ input }: DescMethod, fields: Fields): Uint8Array {
+  return encodeMessage(input, fromJson(input, fields));
 }
 
 /** Stores 4 MB in leased keys, a large value, a v2 folder, a user, a role and the winner of an election. */
 export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
   const connection = await GrpcConnection.open(`http://${HOST}:${port}`);
-  const call = (method: RpcMethodInfo, fields: Fields) =>
-    callOnce(connection, method.path, encode(method, fields));
-  await call(rpc.Lease.LeaseGrant, { id: LEASE, ttl: 86_400 });
-  const put = (at: number): rpc.RequestOp => {
-    const value = bytes(String(at).padEnd(VALUE_BYTES, "v"));
-    return rpc.newRequestOp({
-      requestPut: rpc.newPutRequest({ key: bytes(`many/${at}`), value, lease: LEASE }),
-    });
+  const call = (method: DescMethod, fields: Fields) =>
+    callOnce(connection, getMethodPath(method), encode(method, fields));
+  await call(rpc.Lease.method.leaseGrant, { ID: LEASE, TTL: 86_400 });
+  const put = (at: number): Fields => {
+    const value = btoa(String(at).padEnd(VALUE_BYTES, "v"));
+    return {
+      requestPut: { key: btoa(`many/${at}`), value, lease: LEASE },
+    };
   };
   await runInParallel(KEYS / PUTS_PER_TXN, (txn) =>
-    call(rpc.KV.Txn, {
+    call(rpc.KV.method.txn, {
       success: Array.from({ length: PUTS_PER_TXN }, (_, at) => put(txn * PUTS_PER_TXN + at)),
     }),
   );
@@ -292,10 +271,10 @@ export async function fillNode({ port, peerPort }: Victim): Promise<Facts> {
   );
   const large = { key: btoa("large"), value: btoa("<".repeat(LARGE_VALUE_BYTES)) };
   await postV3(port, "kv/put", large);
-  await call(rpc.Auth.UserAdd, USER);
-  await call(rpc.Auth.RoleAdd, PERMISSION);
-  const elected = await call(Election.Campaign, { name: bytes("vote"), lease: LEASE });
-  const { header, leader } = Election.Campaign.decodeResponse(elected);
+  await call(rpc.Auth.method.userAdd, USER);
+  await call(rpc.Auth.method.roleAdd, { name: PERMISSION.name });
+  const elected = await call(Election.method.campaign, { name: btoa("vote"), lease: LEASE });
+  const { header, leader } = decodeMessage(Election.method.campaign.output, elected);
   connection.close();
   const peerUrl = `http://${HOST}:${peerPort}`;
   // Like etcd, a cluster rejects every member change in its first seconds, before it looks at the request.

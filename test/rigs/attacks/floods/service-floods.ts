@@ -4,9 +4,11 @@ import { encode, streamEncode } from "dns-packet";
 import { RCODE, TYPE } from "#discovery/dns/protocol.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import { PAGE_TOKENS_MAX } from "#wire/discovery/admin-api.ts";
-import { Health } from "#wire/proto/gen/health.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { Health } from "#wire/proto/gen/health_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { getAssetName } from "#wire/web/assets.ts";
 import type { Facts, Victim } from "../attack.ts";
@@ -94,27 +96,25 @@ const empty = (): Uint8Array => Buffer.alloc(0);
 const DENIED = { request: empty, rejection: Code.permissionDenied };
 
 const CALLS: Readonly<Record<string, Pick<Flood, "request" | "rejection" | "isOpenEnded">>> = {
-  [rpc.KV.Range.path]: {
-    request: ({ facts }) => rpc.encodeRangeRequest(rpc.newRangeRequest(toMembersRange(facts["token"]))),
+  [getMethodPath(rpc.KV.method.range)]: {
+    request: ({ facts }) => encodeMessage(rpc.RangeRequestSchema, toMembersRange(facts["token"])),
   },
-  [rpc.KV.Put.path]: {
+  [getMethodPath(rpc.KV.method.put)]: {
     request({ facts }, n) {
       const key = Buffer.concat([toMembersRange(facts["forGrpc"]).key, Buffer.from(String(n + 1))]);
-      return rpc.encodePutRequest(
-        rpc.newPutRequest({ key, value: Buffer.from(`m${n}=http://m${n}.test:2380`) }),
-      );
+      return encodeMessage(rpc.PutRequestSchema, { key, value: Buffer.from(`m${n}=http://m${n}.test:2380`) });
     },
     rejection: Code.failedPrecondition,
   },
-  [rpc.KV.DeleteRange.path]: DENIED,
-  [rpc.KV.Txn.path]: DENIED,
-  [rpc.KV.Compact.path]: DENIED,
-  [rpc.Watch.Watch.path]: {
-    request: ({ facts }) => encodeWatch({ ...toMembersRange(facts["token"]), startRevision: 1 }),
+  [getMethodPath(rpc.KV.method.deleteRange)]: DENIED,
+  [getMethodPath(rpc.KV.method.txn)]: DENIED,
+  [getMethodPath(rpc.KV.method.compact)]: DENIED,
+  [getMethodPath(rpc.Watch.method.watch)]: {
+    request: ({ facts }) => encodeWatch({ ...toMembersRange(facts["token"]), startRevision: 1n }),
     isOpenEnded: true,
   },
-  [rpc.Auth.Authenticate.path]: { request: empty, rejection: Code.failedPrecondition },
-  [Health.Check.path]: { request: empty },
+  [getMethodPath(rpc.Auth.method.authenticate)]: { request: empty, rejection: Code.failedPrecondition },
+  [getMethodPath(Health.method.check)]: { request: empty },
 };
 
 /** OPT is a pseudo-record, which no question may ask for. */

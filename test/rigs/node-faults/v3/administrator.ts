@@ -11,17 +11,7 @@ import {
 } from "#test/support/linearizability/v3/grants.ts";
 import { encodeText } from "#test/support/linearizability/v3/requests.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import {
-  encodeAuthEnableRequest,
-  encodeAuthRoleAddRequest,
-  encodeAuthRoleDeleteRequest,
-  encodeAuthRoleGrantPermissionRequest,
-  encodeAuthUserAddRequest,
-  encodeAuthUserGrantRoleRequest,
-  encodeAuthUserRevokeRoleRequest,
-  encodeRangeRequest,
-  newRangeRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
 import { sendAs } from "./calls.ts";
 import type { History } from "./client.ts";
 import type { Members } from "./members.ts";
@@ -59,8 +49,8 @@ export class Administrator {
         continue;
       }
       if (reply.type !== "answered") return reply;
-      const { header } = reply.message as { readonly header: { readonly revision: number } };
-      return { type: "done", revision: header.revision };
+      const { header } = reply.message as { readonly header: { readonly revision: bigint } };
+      return { type: "done", revision: toNumber(header.revision) };
     }
     return { type: "unknown" };
   }
@@ -69,21 +59,21 @@ export class Administrator {
 function toRequest(step: Exclude<Step, { type: "pause" }>): RpcCall {
   switch (step.type) {
     case "readRevision":
-      return buildCall("range", encodeRangeRequest, newRangeRequest({ key: encodeText("nothing") }));
+      return buildCall("range", { key: encodeText("nothing") });
     case "authUserAdd":
-      return buildCall("userAdd", encodeAuthUserAddRequest, step.request);
+      return buildCall("userAdd", step.request);
     case "authRoleAdd":
-      return buildCall("roleAdd", encodeAuthRoleAddRequest, step.request);
+      return buildCall("roleAdd", step.request);
     case "authRoleGrantPermission":
-      return buildCall("roleGrantPermission", encodeAuthRoleGrantPermissionRequest, step.request);
+      return buildCall("roleGrantPermission", step.request);
     case "authUserGrantRole":
-      return buildCall("userGrantRole", encodeAuthUserGrantRoleRequest, step.request);
+      return buildCall("userGrantRole", step.request);
     case "authUserRevokeRole":
-      return buildCall("userRevokeRole", encodeAuthUserRevokeRoleRequest, step.request);
+      return buildCall("userRevokeRole", step.request);
     case "authRoleDelete":
-      return buildCall("roleDelete", encodeAuthRoleDeleteRequest, step.request);
+      return buildCall("roleDelete", step.request);
     case "authEnable":
-      return buildCall("authEnable", encodeAuthEnableRequest, step.request);
+      return buildCall("authEnable", step.request);
     default:
       return step satisfies never;
   }

@@ -5,12 +5,6 @@ import type { RpcReply, Server } from "#test/e2e/node/v3/differential/server.ts"
 import type { Outcome } from "#test/support/linearizability/v3/check.ts";
 import type { Call } from "#test/support/linearizability/v3/keyspace.ts";
 import { type Message, responseToOutcome, toV3Request } from "#test/support/linearizability/v3/requests.ts";
-import {
-  encodeDeleteRangeRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
-} from "#wire/proto/gen/rpc.ts";
 
 /** These errors prove that the request will never be applied. Other errors leave the outcome unknown. */
 const NEVER_SENT = /No connection established|ECONNREFUSED/;
@@ -52,18 +46,8 @@ export function toRequest(
   isSerializable: boolean,
   lease: bigint,
 ): RpcCall & { rpc: Message["kind"] } {
-  const message = toV3Request(call, isSerializable, lease);
-  const { kind } = message;
-  switch (kind) {
-    case "put":
-      return { ...buildCall(kind, encodePutRequest, message.request), rpc: kind };
-    case "range":
-      return { ...buildCall(kind, encodeRangeRequest, message.request), rpc: kind };
-    case "deleteRange":
-      return { ...buildCall(kind, encodeDeleteRangeRequest, message.request), rpc: kind };
-    default:
-      return { ...buildCall(kind, encodeTxnRequest, message.request), rpc: kind };
-  }
+  const { kind, request } = toV3Request(call, isSerializable, lease);
+  return { ...buildCall(kind, request), rpc: kind };
 }
 
 /**

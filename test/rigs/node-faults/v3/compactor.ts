@@ -4,7 +4,6 @@ import { buildCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { ROOT } from "#test/support/linearizability/v3/grants.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { encodeCompactionRequest, newCompactionRequest } from "#wire/proto/gen/rpc.ts";
 import { sendAs } from "./calls.ts";
 import type { Members } from "./members.ts";
 import type { Watcher } from "./watcher.ts";
@@ -51,7 +50,7 @@ export class Compactor {
       const revision = this.last + 1 + this.#random.below(news);
       if (this.#hasEtcd && this.#recorder.sawDeletion(revision)) continue;
       this.last = revision;
-      const request = buildCall("compact", encodeCompactionRequest, newCompactionRequest({ revision }));
+      const request = buildCall("compact", { revision: BigInt(revision) });
       // A lagging member may not have the revision yet. The next compaction covers it.
       await sendAs(this.#random.pick(this.#members.all), ROOT, request);
     }

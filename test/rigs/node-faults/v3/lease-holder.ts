@@ -6,11 +6,8 @@ import { buildCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { ROOT } from "#test/support/linearizability/v3/grants.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import {
-  encodeLeaseGrantRequest,
-  type LeaseGrantResponse,
-  newLeaseGrantRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { LeaseGrantResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { sendAs } from "./calls.ts";
 import type { Client } from "./client.ts";
 import type { Members } from "./members.ts";
@@ -48,15 +45,15 @@ export class LeaseHolder {
     for (let number = 0; !signal.aborted; number++) {
       const id = this.#firstId + BigInt(number);
       const asked = performance.now();
-      const grant = newLeaseGrantRequest({ id, ttl: TTL_SECONDS });
-      const request = buildCall("leaseGrant", encodeLeaseGrantRequest, grant);
+      const request = buildCall("leaseGrant", { ID: id, TTL: BigInt(TTL_SECONDS) });
       const granted = await sendAs(this.#random.pick(this.#members.all), ROOT, request);
       if (granted.type !== "answered") {
         await pause(RETRY_MS);
         continue;
       }
       const term = this.#term;
-      this.#term = (granted.message as LeaseGrantResponse).header?.raftTerm ?? term;
+      const { header } = granted.message as LeaseGrantResponse;
+      if (header !== undefined) this.#term = toNumber(header.raftTerm);
       const key = `${LEASED}${id}`;
       const put = { type: "put", key, value: key } as const;
       const heldLease = { key, term, promised: asked + TTL_SECONDS * 1000 };

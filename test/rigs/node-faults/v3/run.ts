@@ -17,15 +17,7 @@ import {
 import { checkGrants, GUEST, ROOT, WRITER } from "#test/support/linearizability/v3/grants.ts";
 import type { Change } from "#test/support/linearizability/v3/keyspace.ts";
 import { encodeText } from "#test/support/linearizability/v3/requests.ts";
-import {
-  encodeAuthRoleListRequest,
-  encodeAuthUserGetRequest,
-  encodeHashKVRequest,
-  encodeLeaseLeasesRequest,
-  encodeRangeRequest,
-  type HashKVResponse,
-  newRangeRequest,
-} from "#wire/proto/gen/rpc.ts";
+import type { HashKVResponse } from "#wire/proto/gen/rpc_pb.ts";
 import type { FaultReport } from "../faults.ts";
 import { Administrator } from "./administrator.ts";
 import { sendAs } from "./calls.ts";
@@ -138,10 +130,10 @@ class Load {
       this.#findWrongWatch(log, last) ??
       this.#findEarlyExpiry();
     if (wrong !== undefined) throw new Error(wrong);
-    await this.#waitForSame("keys", buildCall("hashKv", encodeHashKVRequest, { revision: 0 }));
-    await this.#waitForSame("leases", buildCall("leaseLeases", encodeLeaseLeasesRequest, {}));
-    await this.#waitForSame("roles", buildCall("roleList", encodeAuthRoleListRequest, {}));
-    await this.#waitForSame("rights", buildCall("userGet", encodeAuthUserGetRequest, { name: GUEST }));
+    await this.#waitForSame("keys", buildCall("hashKV", { revision: 0n }));
+    await this.#waitForSame("leases", buildCall("leaseLeases", {}));
+    await this.#waitForSame("roles", buildCall("roleList", {}));
+    await this.#waitForSame("rights", buildCall("userGet", { name: GUEST }));
   }
 
   /**
@@ -153,7 +145,7 @@ class Load {
     const [first] = nodes;
     if (first === undefined) return;
     const fetchHashes = async (): Promise<string[] | undefined> => {
-      const revision = (await fetchHash(first, 0)).header?.revision ?? 0;
+      const revision = (await fetchHash(first, 0n)).header?.revision ?? 0n;
       const answers = await Promise.all(nodes.map((node) => fetchHash(node, revision)));
       const isComparable = new Set(observe(answers).map(({ compactRevision }) => compactRevision)).size === 1;
       // At a compaction's revision, a member may answer with the hash that it stored for the compaction.
@@ -193,7 +185,7 @@ class Load {
 
   /** Waits until all leases are gone, and writes where every watcher sees it. */
   async #writeFinalKey(): Promise<number> {
-    const list = buildCall("leaseLeases", encodeLeaseLeasesRequest, {});
+    const list = buildCall("leaseLeases", {});
     await eventually("all leases end", async () => {
       const answers = observe(await this.#collectResponses(list));
       return answers.every((text) => text.startsWith('{"leases":[]}')) || undefined;
@@ -202,7 +194,7 @@ class Load {
       (folder) => ({ type: "put", key: `${folder}end`, value: "end" }) as const,
     );
     // A linearizable read shows that the member has a leader, and that the writer is logged in there.
-    const read = buildCall("range", encodeRangeRequest, newRangeRequest({ key: encodeText(`${LEASED}end`) }));
+    const read = buildCall("range", { key: encodeText(`${LEASED}end`) });
     await eventually("every member serves the writer", () => this.#collectResponses(read, WRITER));
     const revision = await this.#finalWriter.call({ conditions: [], success: puts, failure: [] });
     if (revision === undefined)
@@ -263,7 +255,7 @@ class Load {
       this.#members.all.map(async (server) => {
         const reply = await sendAs(server, user, request);
         if (reply.type !== "answered") throw new Error(formatMessage(reply));
-        const { header, ...rest } = reply.message as { readonly header?: { readonly revision: number } };
+        const { header, ...rest } = reply.message as { readonly header?: { readonly revision: bigint } };
         return `${formatMessage(rest)} at revision ${header?.revision}`;
       }),
     );
@@ -274,8 +266,8 @@ class Load {
  * Requests a member's HashKV at a revision.
  * @throws Error if the member does not respond, or has not reached the revision.
  */
-async function fetchHash(server: Server, revision: number): Promise<HashKVResponse> {
-  const reply = await sendAs(server, ROOT, buildCall("hashKv", encodeHashKVRequest, { revision }));
+async function fetchHash(server: Server, revision: bigint): Promise<HashKVResponse> {
+  const reply = await sendAs(server, ROOT, buildCall("hashKV", { revision }));
   if (reply.type !== "answered") throw new Error(formatMessage(reply));
   return reply.message as HashKVResponse;
 }

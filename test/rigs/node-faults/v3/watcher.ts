@@ -3,6 +3,7 @@
  * compacted, it continues after the compaction and records a gap.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { getRangeEnd } from "#test/support/linearizability/v3/calls.ts";
@@ -10,8 +11,9 @@ import type { Watched } from "#test/support/linearizability/v3/check.ts";
 import { WRITER } from "#test/support/linearizability/v3/grants.ts";
 import { decodeText, encodeText } from "#test/support/linearizability/v3/requests.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { EventType } from "#wire/proto/gen/kv.ts";
-import { newWatchCreateRequest, newWatchRequest, type WatchResponse } from "#wire/proto/gen/rpc.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { Event_EventType } from "#wire/proto/gen/kv_pb.ts";
+import { WatchRequestSchema, type WatchResponse } from "#wire/proto/gen/rpc_pb.ts";
 import type { Members } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */
@@ -108,37 +110,39 @@ export class Watcher {
     const member = this.#random.pick(this.#members.all);
     const watches = member.watch(WRITER);
     const rangeEnd = this.prefix === "" ? "\0" : getRangeEnd(this.prefix);
-    const create = {
+    const value = {
       key: encodeText(this.prefix || "\0"),
       rangeEnd: encodeText(rangeEnd),
-      startRevision: this.#next,
+      startRevision: BigInt(this.#next),
     };
     let needsLogin = false;
     watches.onResponse = (response) => {
       this.#handleResponse(response);
       if (!response.canceled) return;
-      needsLogin = response.compactRevision === 0;
+      needsLogin = response.compactRevision === 0n;
       watches.close();
     };
-    watches.send(newWatchRequest({ createRequest: newWatchCreateRequest(create) }));
+    watches.send(create(WatchRequestSchema, { requestUnion: { case: "createRequest", value } }));
     await Promise.race([watches.ended, pause(stayMs, this.#end.signal)]);
     watches.onResponse = () => {};
     watches.close();
     if (needsLogin) await member.logIn(WRITER, WRITER);
   }
 
-  #handleResponse({ header, events, compactRevision }: WatchResponse): void {
+  #handleResponse(response: WatchResponse): void {
+    const { header, events } = response;
+    const compactRevision = toNumber(response.compactRevision);
     for (const { type, kv } of events) {
-      if (kv === undefined || "encoded" in kv) throw new Error("an event has a key");
-      const value = type === EventType.put ? decodeText(kv.value) : undefined;
+      if (kv === undefined) throw new Error("an event has a key");
+      const value = type === Event_EventType.PUT ? decodeText(kv.value) : undefined;
       this.#stretch.events.push({
         key: decodeText(kv.key),
         value,
-        revision: kv.modRevision,
+        revision: toNumber(kv.modRevision),
         seenAt: performance.now(),
-        term: header?.raftTerm ?? Infinity,
+        term: header === undefined ? Infinity : toNumber(header.raftTerm),
       });
-      this.#next = kv.modRevision + 1;
+      this.#next = toNumber(kv.modRevision) + 1;
     }
     if (compactRevision === 0) return;
     this.gaps.push({ next: this.#next, revision: compactRevision });

@@ -15,7 +15,7 @@ import { pause } from "#test/support/lab/rig/time.ts";
 import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { KV } from "#wire/proto/gen/rpc.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { type Programs, printRow } from "./busy-cluster.ts";
 
 const PIECE_MS = 10_000;
@@ -88,7 +88,7 @@ async function runClients(
 }
 
 const put = (call: Call, at: number): Promise<unknown> =>
-  call(KV.Put, buildPut(`/registry/keys/${at % HOUR.keys}`, VALUE));
+  call(KV.method.put, buildPut(`/registry/keys/${at % HOUR.keys}`, VALUE));
 
 /** The member, the clients and the recorder share this machine's cores. */
 async function measureRate(lab: Lab, kind: EtcdBinaries): Promise<void> {
@@ -138,14 +138,14 @@ async function measureHugeDeletion(lab: Lab, kind: EtcdBinaries): Promise<void> 
       putOp(`/registry/configmaps/namespace-${at}/name-${key}`),
     );
   await runClients(MILLION.transactions, Number.POSITIVE_INFINITY, (at) =>
-    call(KV.Txn, buildTxn(buildPuts(at))),
+    call(KV.method.txn, buildTxn(buildPuts(at))),
   );
   const location = join(lab.dir, "million");
   const chain = await startChain(lab, member, { location, intervalMs: 1000 });
   await chain.awaitRevision(chain.backup.revision);
   printRow("the recorder's memory at rest", await readRecorderMib(lab, "VmRSS"), "MiB");
   // etcd may answer with a timeout, and apply the deletion all the same.
-  await call(KV.DeleteRange, buildDelete("/registry/", "/registry0")).catch(() => undefined);
+  await call(KV.method.deleteRange, buildDelete("/registry/", "/registry0")).catch(() => undefined);
   await chain.awaitRevision(chain.backup.revision + 1);
   printRow("its peak while one request deletes a million keys", await readRecorderMib(lab, "VmHWM"), "MiB");
   await Promise.all([chain.stop(), member.program.stop("SIGKILL")]);

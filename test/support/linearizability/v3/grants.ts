@@ -4,9 +4,9 @@
  *
  * Each grant has its own role, so a delayed request cannot restore a revoked permission.
  */
-import { type Permission, PermissionType } from "#wire/proto/gen/auth.ts";
-import { newAuthUserAddRequest } from "#wire/proto/gen/rpc.ts";
-import type { V3Requests } from "#wire/proto/v3-requests.ts";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { Permission_Type, type PermissionSchema } from "#wire/proto/gen/auth_pb.ts";
+import type { V3RequestInits } from "#wire/proto/v3-requests.ts";
 import { FIRST_REVISION, type Log } from "./check.ts";
 import { encodeText } from "./requests.ts";
 
@@ -18,12 +18,12 @@ export const WRITER = "writer";
 export const GUEST = "guest";
 export const GUARDED = "guarded/";
 
-const EVERYTHING: Permission = {
-  permType: PermissionType.readwrite,
+const EVERYTHING = {
+  permType: Permission_Type.READWRITE,
   key: encodeText("\0"),
   rangeEnd: encodeText("\0"),
 };
-const GUARDED_KEYS: Permission = {
+const GUARDED_KEYS = {
   ...EVERYTHING,
   key: encodeText(GUARDED),
   rangeEnd: encodeText("guarded0"),
@@ -40,7 +40,7 @@ type RoleKind =
 
 /** The administrator's next action. */
 export type Step =
-  | { readonly [K in RoleKind]: { readonly type: K; readonly request: V3Requests[K] } }[RoleKind]
+  | { readonly [K in RoleKind]: { readonly type: K; readonly request: V3RequestInits[K] } }[RoleKind]
   /** Read the current revision. */
   | { readonly type: "readRevision" }
   /** Let time pass. */
@@ -71,7 +71,7 @@ export interface Denial {
 /** Enables auth first. @param grants Receives each grant. Auth is enabled once the list is not empty. */
 export function* administer(clock: () => number, grants: Grant[]): Generator<Step, never, StepResult> {
   for (const name of [ROOT, WRITER, GUEST])
-    yield* retryUntilKnown({ type: "authUserAdd", request: newAuthUserAddRequest({ name, password: name }) });
+    yield* retryUntilKnown({ type: "authUserAdd", request: { name, password: name } });
   yield* addRole(WRITER, EVERYTHING);
   // The role of root needs no definition.
   for (const name of [ROOT, WRITER])
@@ -99,7 +99,10 @@ export function* administer(clock: () => number, grants: Grant[]): Generator<Ste
   }
 }
 
-function* addRole(name: string, perm: Permission): Generator<Step, void, StepResult> {
+function* addRole(
+  name: string,
+  perm: MessageInitShape<typeof PermissionSchema>,
+): Generator<Step, void, StepResult> {
   yield* retryUntilKnown({ type: "authRoleAdd", request: { name } });
   yield* retryUntilKnown({ type: "authRoleGrantPermission", request: { name, perm } });
 }

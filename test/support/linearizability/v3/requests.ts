@@ -1,27 +1,30 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
 
+import { create } from "@bufbuild/protobuf";
 import type { OpenRange } from "#etcd/state/mvcc/range.ts";
 import { must } from "#lib/assert.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import type { TxnResult } from "#wire/proto/gen/results_pb.ts";
 import {
-  CompareTarget,
+  Compare_CompareTarget,
+  CompareSchema,
   type DeleteRangeRequest,
+  DeleteRangeRequestSchema,
   type DeleteRangeResponse,
-  newCompare,
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
   type PutRequest,
+  PutRequestSchema,
   type RangeRequest,
+  RangeRequestSchema,
   type RangeResponse,
   type RequestOp,
+  RequestOpSchema,
   type ResponseHeader,
   type TxnRequest,
+  TxnRequestSchema,
   type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import type { Outcome } from "./check.ts";
 import type { Call, Result, Stored, TxnOp } from "./keyspace.ts";
 
@@ -49,19 +52,26 @@ export function toV3Request(
     if (only.type === "put") return { kind: "put", request: toPutRequest(only, lease) };
     const range = toKeyRange(only);
     return only.type === "delete"
-      ? { kind: "deleteRange", request: newDeleteRangeRequest(range) }
-      : { kind: "range", request: newRangeRequest({ ...range, serializable: isSerializable }) };
+      ? { kind: "deleteRange", request: create(DeleteRangeRequestSchema, range) }
+      : { kind: "range", request: create(RangeRequestSchema, { ...range, serializable: isSerializable }) };
   }
   const compare = conditions.map(({ key, modRevision }) =>
-    newCompare({ target: CompareTarget.mod, key: encodeText(key), modRevision }),
+    create(CompareSchema, {
+      target: Compare_CompareTarget.MOD,
+      key: encodeText(key),
+      targetUnion: { case: "modRevision", value: BigInt(modRevision) },
+    }),
   );
   const ops = (acts: readonly TxnOp[]): RequestOp[] =>
     acts.map((act) => toRequestOp(act, isSerializable, lease));
-  return { kind: "txn", request: newTxnRequest({ compare, success: ops(success), failure: ops(failure) }) };
+  return {
+    kind: "txn",
+    request: create(TxnRequestSchema, { compare, success: ops(success), failure: ops(failure) }),
+  };
 }
 
 function toPutRequest({ key, value }: Extract<TxnOp, { type: "put" }>, lease: bigint): PutRequest {
-  return newPutRequest({ key: encodeText(key), value: encodeText(value), lease });
+  return create(PutRequestSchema, { key: encodeText(key), value: encodeText(value), lease });
 }
 
 function toKeyRange({ key, end }: Exclude<TxnOp, { type: "put" }>): Pick<RangeRequest, "key" | "rangeEnd"> {
@@ -69,36 +79,38 @@ function toKeyRange({ key, end }: Exclude<TxnOp, { type: "put" }>): Pick<RangeRe
 }
 
 function toRequestOp(act: TxnOp, serializable: boolean, lease: bigint): RequestOp {
-  if (act.type === "put") return newRequestOp({ requestPut: toPutRequest(act, lease) });
+  if (act.type === "put")
+    return create(RequestOpSchema, { request: { case: "requestPut", value: toPutRequest(act, lease) } });
   const range = toKeyRange(act);
   return act.type === "delete"
-    ? newRequestOp({ requestDeleteRange: newDeleteRangeRequest(range) })
-    : newRequestOp({ requestRange: newRangeRequest({ ...range, serializable }) });
+    ? create(RequestOpSchema, { request: { case: "requestDeleteRange", value: range } })
+    : create(RequestOpSchema, { request: { case: "requestRange", value: { ...range, serializable } } });
 }
 
 export function responseToOutcome(kind: Message["kind"], response: object): Outcome {
   const { header } = response as { header: ResponseHeader | undefined };
-  const { revision } = must(header, () => "an answer has a header");
+  const revision = toNumber(must(header, () => "an answer has a header").revision);
   const one = (result: Result): Outcome => ({ type: "done", revision, succeeded: true, results: [result] });
   if (kind === "put") return one({ type: "put" });
   if (kind === "range") return one(toRangeResult(response as RangeResponse));
   if (kind === "deleteRange")
-    return one({ type: "delete", count: (response as DeleteRangeResponse).deleted });
-  const { succeeded, responses } = response as TxnResponse;
-  const results = responses.map(({ responseRange, responseDeleteRange }): Result => {
-    if (responseRange !== undefined) return toRangeResult(responseRange);
-    if (responseDeleteRange === undefined) return { type: "put" };
-    return { type: "delete", count: responseDeleteRange.deleted };
+    return one({ type: "delete", count: toNumber((response as DeleteRangeResponse).deleted) });
+  const { succeeded, responses } = response as TxnResponse | TxnResult;
+  const results = responses.map(({ response: op }): Result => {
+    if (op.case === "responseRange") return toRangeResult(op.value);
+    if (op.case !== "responseDeleteRange") return { type: "put" };
+    return { type: "delete", count: toNumber(op.value.deleted) };
   });
   return { type: "done", revision, succeeded, results };
 }
 
-function toRangeResult({ kvs, rest }: RangeResponse & Pick<OpenRange, "rest">): Result {
+function toRangeResult({ kvs, rest }: (RangeResponse | OpenRange) & Pick<OpenRange, "rest">): Result {
   // The simulation takes responses straight from the state machine.
   if (rest !== undefined) runToEnd(rest);
   const found = kvs.map((each): readonly [string, Stored] => {
-    const { key, value, modRevision } = "encoded" in each ? decodeKeyValue(each.encoded) : each;
-    return [decodeText(key), { value: decodeText(value), modRevision }];
+    const { key, value, modRevision } =
+      each instanceof Uint8Array ? decodeMessage(KeyValueSchema, each) : each;
+    return [decodeText(key), { value: decodeText(value), modRevision: toNumber(modRevision) }];
   });
   return { type: "range", found };
 }

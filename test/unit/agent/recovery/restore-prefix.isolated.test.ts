@@ -1,4 +1,5 @@
 /** The command, the agent's previews and their jobs, with a real member and real backups in this process. */
+
 import { readdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -15,8 +16,7 @@ import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { createUnavailableError } from "#wire/etcd/etcd-error.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
-import { decoded } from "#wire/proto/wire.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { runInProcess } from "../backup/jobs/run-in-process.ts";
 import { KEY, RUNNING } from "../backup/jobs/stored-machine.ts";
 import { listBackups, makeMember, makeSurvivor, REFUSED } from "../rules/builders.ts";
@@ -38,31 +38,27 @@ beforeEach(async () => {
   vi.mocked(runBackupJob).mockImplementation(runInProcess);
   await remove("\0", "\0");
   // Without its history, a test's backup only has that test's keys.
-  const { header } = await member.call(rpc.KV.Put, rpc.newPutRequest({ key: encodeLatin1("other") }));
-  await member.call(rpc.KV.Compact, { revision: header?.revision ?? 0, physical: true });
+  const { header } = await member.call(rpc.KV.method.put, { key: encodeLatin1("other") });
+  await member.call(rpc.KV.method.compact, { revision: header?.revision ?? 0n, physical: true });
 });
 
 async function put(pairs: Readonly<Record<string, string>>, lease = 0n): Promise<void> {
   for (const [key, value] of Object.entries(pairs))
-    await member.call(
-      rpc.KV.Put,
-      rpc.newPutRequest({ key: encodeLatin1(key), value: encodeLatin1(value), lease }),
-    );
+    await member.call(rpc.KV.method.put, { key: encodeLatin1(key), value: encodeLatin1(value), lease });
 }
 
 async function remove(key: string, end = ""): Promise<void> {
-  const request = rpc.newDeleteRangeRequest({ key: encodeLatin1(key), rangeEnd: encodeLatin1(end) });
-  await member.call(rpc.KV.DeleteRange, request);
+  const request = { key: encodeLatin1(key), rangeEnd: encodeLatin1(end) };
+  await member.call(rpc.KV.method.deleteRange, request);
 }
 
 async function grantLease(): Promise<bigint> {
-  return (await member.call(rpc.Lease.LeaseGrant, { ttl: 600, id: 0n })).id;
+  return (await member.call(rpc.Lease.method.leaseGrant, { TTL: 600n })).ID;
 }
 
 async function readAll(): Promise<Record<string, string>> {
-  const { kvs } = await member.call(rpc.KV.Range, rpc.newRangeRequest(EVERYTHING));
-  const pairs = kvs.flatMap((kv) => decoded(kv) ?? []);
-  return Object.fromEntries(pairs.map(({ key, value }) => [decodeLatin1(key), decodeLatin1(value)]));
+  const { kvs } = await member.call(rpc.KV.method.range, EVERYTHING);
+  return Object.fromEntries(kvs.map(({ key, value }) => [decodeLatin1(key), decodeLatin1(value)]));
 }
 
 interface RunOptions {

@@ -1,6 +1,8 @@
 /** `quorate adopt`, with a real discovery service and a real agent's port. */
+
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { create } from "@bufbuild/protobuf";
 import { getRequestListener } from "@hono/node-server";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
@@ -13,7 +15,7 @@ import { KEY, OTHER_KEY } from "#test/unit/agent/api/test-port.ts";
 import { StoredChains } from "#test/unit/agent/backup/pieces/stored-chain.ts";
 import { openHarness } from "#test/unit/discovery/http/harness.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { abbreviateToken } from "#wire/signed/messages.ts";
 import type { TokenKey } from "#wire/signed/token-key.ts";
 import { serveHttp } from "../support/command.ts";
@@ -24,14 +26,8 @@ import { runHere } from "../support/run-here.ts";
 beforeEach(() => {
   vi.spyOn(MemberConnection.prototype, "call").mockImplementation(function (this: MemberConnection) {
     const header = { clusterId: BigInt(`0x${new URL(this.endpoint).hostname}`), memberId: 0xa1n };
-    const member = {
-      id: 0xa1n,
-      name: "infra1",
-      peerUrls: ["http://127.0.0.1:1"],
-      clientUrls: [],
-      isLearner: false,
-    };
-    return Promise.resolve({ ...rpc.newStatusResponse(), header, members: [member], alarms: [] });
+    const member = create(rpc.MemberSchema, { ID: 0xa1n, name: "infra1", peerURLs: ["http://127.0.0.1:1"] });
+    return Promise.resolve({ ...create(rpc.StatusResponseSchema), header, members: [member], alarms: [] });
   });
 });
 

@@ -1,9 +1,9 @@
 /** One client's share of the service: what it may have open, and how many members it may register. */
+
 import { constants } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { utf8, V3TestClient } from "#test/unit/discovery/v3/client.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { fakeConnection, openHarness, readRejection } from "./harness.ts";
 import { openClient } from "./http2-client.ts";
 import { openServer } from "./socket.ts";
@@ -125,15 +125,15 @@ test("a watch beyond the client limit ends with UNAVAILABLE", async () => {
   const harness = await openServer({ clientLimit: 1, trustProxy: ["127.0.0.1"] });
   const client = new V3TestClient(harness.url);
   const folder = `/_etcd/registry${await harness.createToken()}`;
-  const createRequest = newWatchCreateRequest({
+  const value = {
     key: utf8(`${folder}/members`),
     rangeEnd: utf8(`${folder}/membert`),
-  });
+  };
   const first = client.watch();
   const second = client.watch();
-  first.send({ createRequest });
+  first.send({ case: "createRequest", value });
   expect(await first.next()).toMatchObject({ created: true });
-  second.send({ createRequest });
+  second.send({ case: "createRequest", value });
   expect(await second.ended).toMatch(/^14 too many long polls and watches from your address/);
 });
 

@@ -1,4 +1,5 @@
 /** HTTP/2 on the same ports: what it shares with HTTP/1.1, and what only streams can do. */
+
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { constants } from "node:http2";
@@ -8,7 +9,9 @@ import { createLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
 import { openServerTls } from "#wire/pki/server-tls.ts";
-import { KV, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { KV } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { FLAG, FRAME, type Frame, fields, frame, get, PREFACE, parseFrames, reset } from "./frames.ts";
 import { type Client, encodeRegistration, openClient } from "./http2-client.ts";
 import { holdRegistrations } from "./slow-registrations.ts";
@@ -117,13 +120,13 @@ test("one connection carries gRPC calls and other requests, whichever comes firs
   await poll.headers;
   const call = client.session.request({
     ":method": "POST",
-    ":path": KV.Range.path,
+    ":path": getMethodPath(KV.method.range),
     "content-type": "application/grpc",
   });
   const key = Buffer.from(`/_etcd/registry${path}/_config/size`);
-  call.end(message(KV.Range.encodeRequest(newRangeRequest({ key }))));
+  call.end(message(encodeMessage(KV.method.range.input, { key })));
   const [response] = (await once(call, "data")) as [Buffer];
-  expect(KV.Range.decodeResponse(response.subarray(5)).count).toBe(1);
+  expect(decodeMessage(KV.method.range.output, response.subarray(5)).count).toBe(1n);
   expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   expect((await poll.answer).text).toContain(M1);
 });

@@ -1,4 +1,5 @@
 /** Tests long polls, live pages and watches when the service's memory budget is full. */
+
 import { once } from "node:events";
 import { type ClientHttp2Stream, connect, constants } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
@@ -6,7 +7,9 @@ import { SIZES } from "#discovery/config/memory-plan.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { newWatchCreateRequest, newWatchRequest, Watch } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { Watch, WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { openServer, type Wire } from "./socket.ts";
 
 const MEMBER = "192.0.2.1";
@@ -53,16 +56,22 @@ test.for(["watches", "long polls"])(
     const session = connect(url);
     onTestFinished(() => session.destroy());
     const folder = `/_etcd/registry${path}/members`;
-    const createRequest = newWatchCreateRequest({
+    const value = {
       key: Buffer.from(`${folder}/`),
       rangeEnd: Buffer.from(`${folder}0`),
-    });
+    };
     const open = async (from: string): Promise<ClientHttp2Stream> => {
-      const grpc = { ":method": "POST", ":path": Watch.Watch.path, "content-type": "application/grpc" };
+      const grpc = {
+        ":method": "POST",
+        ":path": getMethodPath(Watch.method.watch),
+        "content-type": "application/grpc",
+      };
       const head = kind === "watches" ? grpc : { ":path": `${path}?wait=true&recursive=true` };
       const stream = session.request({ ...head, "x-forwarded-for": from }).on("error", () => undefined);
       if (kind === "watches")
-        stream.write(message(Watch.Watch.encodeRequest(newWatchRequest({ createRequest }))));
+        stream.write(
+          message(encodeMessage(WatchRequestSchema, { requestUnion: { case: "createRequest", value } })),
+        );
       await once(stream, kind === "watches" ? "data" : "response");
       return stream;
     };

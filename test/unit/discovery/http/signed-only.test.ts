@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { registerV3 } from "#client/v3/protocol.ts";
 import { openDiscoveryRpc } from "#client/v3/rpc.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { descriptor, registration } from "../support/signed-messages.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
@@ -57,7 +56,7 @@ test.for([true, false])("no v3 request lists or changes a signed token (exists: 
     const folder = `/_etcd/registry/${name}`;
     const members = { key: utf8(`${folder}/members/`), rangeEnd: utf8(`${folder}/members0`) };
     const watching = client.watch();
-    watching.send({ createRequest: newWatchCreateRequest(members) });
+    watching.send({ case: "createRequest", value: members });
     for (const rejection of [
       await client.catchStatus(client.put(`${folder}/_config/size`, "1")),
       await client.catchStatus(client.put(`${folder}/members/b2`, "b=http://10.0.0.2:2380")),

@@ -3,7 +3,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { newWatchCreateRequest } from "#wire/proto/gen/rpc.ts";
 import { encodeQuery, readRcode, TcpClient, UdpClient } from "../dns/support/ask.ts";
 import { openServer } from "../http/socket.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
@@ -23,11 +22,11 @@ test("a failed assertion fails only its own HTTP or gRPC request", async () => {
   expect(logged.join("")).toMatch(STACK);
   expect(await client.catchStatus(client.range({ key }))).toBe("13 internal error");
   const watch = client.watch();
-  watch.send({ createRequest: newWatchCreateRequest({ key }) });
+  watch.send({ case: "createRequest", value: { key } });
   expect(await watch.ended).toBe("13 internal error");
   expect(logged.join("")).not.toContain(path);
   find.mockRestore();
-  expect((await client.range({ key })).count).toBe(1);
+  expect((await client.range({ key })).count).toBe(1n);
 });
 
 test("a failed assertion is SERVFAIL for one DNS query", async () => {

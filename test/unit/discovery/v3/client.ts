@@ -2,26 +2,23 @@
  * A gRPC client for the service's v3 API on a real port. It makes the calls of a node, and any others that a test
  * needs.
  */
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeWatchResponse,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeWatchRequest,
-  newPutRequest,
-  newRangeRequest,
-  newWatchRequest,
   type PutRequest,
+  PutRequestSchema,
   type PutResponse,
-  type RangeRequest,
+  PutResponseSchema,
+  RangeRequestSchema,
   type RangeResponse,
-  type WatchRequest,
+  RangeResponseSchema,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 
 export const utf8 = (text: string): Uint8Array => Buffer.from(text);
 
@@ -44,10 +41,12 @@ export function buildDiscoveryConfig(endpoint: string, token: string): Discovery
   };
 }
 
+type WatchInit = MessageInitShape<typeof WatchRequestSchema>;
+
 export interface WatchStream {
   /** Waits for the next response. */
   next(): Promise<WatchResponse>;
-  send(request: Partial<WatchRequest>): void;
+  send(request: NonNullable<WatchInit["requestUnion"]>): void;
   /** Resolves with the status code and message when the stream ends. */
   readonly ended: Promise<string>;
 }
@@ -61,13 +60,17 @@ export class V3TestClient {
     onTestFinished(() => this.#client.close());
   }
 
-  range(fields: Partial<RangeRequest>): Promise<RangeResponse> {
-    return this.call("KV/Range", encodeRangeRequest(newRangeRequest(fields)), decodeRangeResponse);
+  range(fields: MessageInitShape<typeof RangeRequestSchema>): Promise<RangeResponse> {
+    return this.call("KV/Range", encodeMessage(RangeRequestSchema, fields), (bytes) =>
+      decodeMessage(RangeResponseSchema, bytes),
+    );
   }
 
-  put(key: string, value: string, fields: Partial<PutRequest> = {}): Promise<PutResponse> {
-    const request = newPutRequest({ key: utf8(key), value: utf8(value), ...fields });
-    return this.call("KV/Put", encodePutRequest(request), decodePutResponse);
+  put(key: string, value: string, fields: Partial<Omit<PutRequest, "$typeName">> = {}): Promise<PutResponse> {
+    const request = { key: utf8(key), value: utf8(value), ...fields };
+    return this.call("KV/Put", encodeMessage(PutRequestSchema, request), (bytes) =>
+      decodeMessage(PutResponseSchema, bytes),
+    );
   }
 
   /** Waits for a call that should fail, and returns its status as `CODE text`. */
@@ -96,10 +99,10 @@ export class V3TestClient {
   }
 
   watch(): WatchStream {
-    const stream = this.#client.makeBidiStreamRequest<WatchRequest, WatchResponse>(
+    const stream = this.#client.makeBidiStreamRequest<WatchInit, WatchResponse>(
       "/etcdserverpb.Watch/Watch",
-      (request) => Buffer.from(encodeWatchRequest(request)),
-      decodeWatchResponse,
+      (request) => Buffer.from(encodeMessage(WatchRequestSchema, request)),
+      (bytes) => decodeMessage(WatchResponseSchema, bytes),
     );
     const came: WatchResponse[] = [];
     const waiting: ((response: WatchResponse) => void)[] = [];
@@ -115,7 +118,7 @@ export class V3TestClient {
     onTestFinished(() => stream.cancel());
     return {
       next: async () => came.shift() ?? new Promise((resolve) => waiting.push(resolve)),
-      send: (request) => stream.write(newWatchRequest(request)),
+      send: (requestUnion) => stream.write({ requestUnion }),
       ended,
     };
   }

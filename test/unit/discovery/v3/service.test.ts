@@ -16,19 +16,16 @@ import {
 } from "#test/unit/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
 import {
-  encodePutRequest,
-  encodeWatchRequest,
-  newPutRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
+  PutRequestSchema,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
   type RangeResponse,
-  SortOrder,
-  SortTarget,
   type WatchCreateRequest,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+} from "#wire/proto/gen/rpc_pb.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { BASE_URL, getNodeId, getNodeUrl, listMembers, request } from "../support/make.ts";
 import { storeOldToken } from "../support/old-tokens.ts";
@@ -61,8 +58,8 @@ const getPeerUrl = (n: number): string => `http://127.0.0.1:${1000 + n}`;
 /** Formats each pair as `KEY=VALUE@REVISION`, without the token's prefix in the key. */
 function formatPairs({ folder }: Pick<V3Harness, "folder">, kvs: RangeResponse["kvs"]): string[] {
   return kvs.map((kv) => {
-    const { key, value, createRevision, modRevision, version } = kv as KeyValue;
-    expect([modRevision, version]).toEqual([createRevision, 1]);
+    const { key, value, createRevision, modRevision, version } = kv;
+    expect([modRevision, version]).toEqual([createRevision, 1n]);
     return `${Buffer.from(key).toString().replace(`${folder}/`, "")}=${Buffer.from(value).toString()}@${createRevision}`;
   });
 }
@@ -72,9 +69,9 @@ const members = ({ folder }: V3Harness): { readonly key: Uint8Array; readonly ra
   rangeEnd: utf8(`${folder}/membert`),
 });
 
-function startWatch(v3: V3Harness, fields: Partial<WatchCreateRequest> = {}): WatchStream {
+function startWatch(v3: V3Harness, fields: Partial<Omit<WatchCreateRequest, "$typeName">> = {}): WatchStream {
   const watching = v3.client.watch();
-  watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), ...fields }) });
+  watching.send({ case: "createRequest", value: { ...members(v3), ...fields } });
   return watching;
 }
 
@@ -97,7 +94,7 @@ describe("a v3 range", () => {
       `${short(2)}=m2=${getPeerUrl(2)}@4`,
     ].toSorted();
     expect(formatPairs(v3, all.kvs)).toEqual(["_config/size=3@2", first, second]);
-    expect(all).toMatchObject({ count: 3, more: false, header: { revision: 4, raftTerm: 1 } });
+    expect(all).toMatchObject({ count: 3n, more: false, header: { revision: 4n, raftTerm: 1n } });
   });
 
   test("supports sorting, revisions, filters, limit, keysOnly and countOnly", async () => {
@@ -107,22 +104,22 @@ describe("a v3 range", () => {
       formatPairs(v3, (await v3.client.range({ ...members(v3), ...fields })).kvs).map((text) =>
         text.slice(-1),
       );
-    const created = { sortTarget: SortTarget.create };
-    expect(await range({ ...created, sortOrder: SortOrder.ascend })).toEqual(["3", "4", "5"]);
-    expect(await range({ ...created, sortOrder: SortOrder.descend })).toEqual(["5", "4", "3"]);
-    expect(await range({ sortTarget: SortTarget.value })).toEqual(["3", "4", "5"]);
-    expect(await range({ ...created, revision: 4 })).toEqual(["3", "4"]);
-    expect(await range({ ...created, minModRevision: 4 })).toEqual(["4", "5"]);
-    expect(await range({ ...created, maxCreateRevision: 4 })).toEqual(["3", "4"]);
-    const limited = await v3.client.range({ ...members(v3), ...created, limit: 2, keysOnly: true });
-    expect(limited).toMatchObject({ more: true, count: 3 });
-    expect(limited.kvs.map((kv) => (kv as KeyValue).value.length)).toEqual([0, 0]);
+    const created = { sortTarget: RangeRequest_SortTarget.CREATE };
+    expect(await range({ ...created, sortOrder: RangeRequest_SortOrder.ASCEND })).toEqual(["3", "4", "5"]);
+    expect(await range({ ...created, sortOrder: RangeRequest_SortOrder.DESCEND })).toEqual(["5", "4", "3"]);
+    expect(await range({ sortTarget: RangeRequest_SortTarget.VALUE })).toEqual(["3", "4", "5"]);
+    expect(await range({ ...created, revision: 4n })).toEqual(["3", "4"]);
+    expect(await range({ ...created, minModRevision: 4n })).toEqual(["4", "5"]);
+    expect(await range({ ...created, maxCreateRevision: 4n })).toEqual(["3", "4"]);
+    const limited = await v3.client.range({ ...members(v3), ...created, limit: 2n, keysOnly: true });
+    expect(limited).toMatchObject({ more: true, count: 3n });
+    expect(limited.kvs.map((kv) => kv.value.length)).toEqual([0, 0]);
     expect(await v3.client.range({ ...members(v3), countOnly: true })).toMatchObject({
       kvs: [],
-      count: 3,
+      count: 3n,
     });
     expect(await v3.client.catchStatus(range({ sortTarget: 5 }))).toBe("3 etcdserver: invalid sort option");
-    expect(await v3.client.catchStatus(range({ revision: 6 }))).toBe(
+    expect(await v3.client.catchStatus(range({ revision: 6n }))).toBe(
       "11 etcdserver: mvcc: required revision is a future revision",
     );
   });
@@ -166,7 +163,7 @@ describe("a v3 range", () => {
     for (const [name, why] of names) {
       const size = { key: utf8(`/_etcd/registry/${name}/_config/size`) };
       expect(await client.catchStatus(client.range(size))).toMatch(why);
-      expect(await client.range(size)).toMatchObject({ kvs: [], count: 0 });
+      expect(await client.range(size)).toMatchObject({ kvs: [], count: 0n });
     }
   });
 });
@@ -176,8 +173,8 @@ describe("a v3 registration", () => {
     const v3 = await openV3Harness(2);
     await v3.join(1);
     expect(await v3.client.put(v3.getMemberKey(1), `m1=${getPeerUrl(1)}`, { prevKv: true })).toMatchObject({
-      header: { revision: 3 },
-      prevKv: { createRevision: 3 },
+      header: { revision: 3n },
+      prevKv: { createRevision: 3n },
     });
     await v3.join(2);
     expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^6 .*etcdctl member remove/);
@@ -204,10 +201,10 @@ describe("a v3 registration", () => {
       await client.roundTrip();
       return register(received);
     });
-    const put = newPutRequest({ key: utf8(`${v3.folder}/members/${id}`), value: utf8(value) });
+    const put = { key: utf8(`${v3.folder}/members/${id}`), value: utf8(value) };
     client.send(
       headers(1, httpHeaders("POST", "/etcdserverpb.KV/Put", "content-type", "application/grpc")),
-      data(1, message(encodePutRequest(put))),
+      data(1, message(encodeMessage(PutRequestSchema, put))),
     );
     await expect
       .poll(async () => (await fetch(`${v3.url}/metrics`)).text())
@@ -218,7 +215,7 @@ describe("a v3 registration", () => {
   test("beyond the token's size is recorded, not rejected", async () => {
     const v3 = await openV3Harness(1);
     for (const n of [1, 2, 3]) await v3.join(n);
-    expect((await v3.client.range(members(v3))).count).toBe(3);
+    expect((await v3.client.range(members(v3))).count).toBe(3n);
   });
 
   test("that is invalid is rejected with a status code and the reason", async () => {
@@ -251,7 +248,7 @@ describe("a v3 registration", () => {
   test("for a deleted token is rejected with the reason, and the token has no keys", async () => {
     const v3 = await openV3Harness();
     await v3.discovery.deleteToken(v3.token);
-    expect((await v3.client.range(members(v3))).count).toBe(0);
+    expect((await v3.client.range(members(v3))).count).toBe(0n);
     expect(await v3.client.catchStatus(v3.join(1))).toMatch(/^5 this token was deleted at/);
   });
 });
@@ -320,7 +317,7 @@ describe("a custom v3 token", () => {
     await client.put(KEY, "2");
     expect(await client.catchStatus(client.put(KEY, "3"))).toMatch(/^9 .*cannot be changed to 3/);
     const found = await client.range({ key: utf8(KEY) });
-    expect((found.kvs[0] as KeyValue).value).toEqual(utf8("2"));
+    expect(found.kvs[0]?.value).toEqual(utf8("2"));
     const v2 = await app.request(`/v2/keys/_etcd/registry/${NAME}/_config/size`);
     expect(await v2.json()).toMatchObject({ node: { value: "2" } });
   });
@@ -359,12 +356,12 @@ describe("a v3 watch", () => {
     const v3 = await openV3Harness();
     await v3.join(1);
     await v3.join(2);
-    const watching = startWatch(v3, { startRevision: 3 });
-    expect(await watching.next()).toMatchObject({ created: true, watchId: 0, header: { revision: 4 } });
+    const watching = startWatch(v3, { startRevision: 3n });
+    expect(await watching.next()).toMatchObject({ created: true, watchId: 0n, header: { revision: 4n } });
     expect(events(v3, await watching.next()).map((text) => text.slice(-2))).toEqual(["@3", "@4"]);
     await v3.join(3);
     const third = await watching.next();
-    expect(third).toMatchObject({ watchId: 0, header: { revision: 5 } });
+    expect(third).toMatchObject({ watchId: 0n, header: { revision: 5n } });
     expect(events(v3, third)[0]).toMatch(/=m3=.*@5$/);
     expect(v3.polls.size).toBe(1);
   });
@@ -373,7 +370,7 @@ describe("a v3 watch", () => {
     const v3 = await openV3Harness();
     await v3.join(1);
     const fromNow = startWatch(v3);
-    const fromLater = startWatch(v3, { startRevision: 5 });
+    const fromLater = startWatch(v3, { startRevision: 5n });
     const ofOne = startWatch(v3, { key: utf8(v3.getMemberKey(3)), rangeEnd: new Uint8Array() });
     const early = startWatch(v3, {
       key: utf8("/_etcd/registry/LATER/_config/size"),
@@ -392,7 +389,7 @@ describe("a v3 watch", () => {
   test("is rejected if its stream already has 100 watches", async () => {
     const v3 = await openV3Harness();
     const watching = v3.client.watch();
-    for (let n = 0; n <= 100; n++) watching.send({ createRequest: newWatchCreateRequest(members(v3)) });
+    for (let n = 0; n <= 100; n++) watching.send({ case: "createRequest", value: members(v3) });
     for (let n = 0; n < 100; n++) expect(await watching.next()).toMatchObject({ canceled: false });
     expect(await watching.next()).toMatchObject({
       cancelReason: "etcdserver: more than 100 watches on a stream",
@@ -401,31 +398,52 @@ describe("a v3 watch", () => {
 
   test("shares a stream with others, and supports ids, filters, progress requests and cancellation", async () => {
     const v3 = await openV3Harness();
-    const watching = startWatch(v3, { watchId: 7 });
-    expect(await watching.next()).toMatchObject({ created: true, watchId: 7 });
-    watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), filters: [0] }) });
-    expect(await watching.next()).toMatchObject({ created: true, watchId: 0 });
-    watching.send({ createRequest: newWatchCreateRequest({ ...members(v3), watchId: 7 }) });
+    const watching = startWatch(v3, { watchId: 7n });
+    expect(await watching.next()).toMatchObject({ created: true, watchId: 7n });
+    watching.send({ case: "createRequest", value: { ...members(v3), filters: [0] } });
+    expect(await watching.next()).toMatchObject({ created: true, watchId: 0n });
+    watching.send({ case: "createRequest", value: { ...members(v3), watchId: 7n } });
     expect(await watching.next()).toMatchObject({
-      watchId: -1,
+      watchId: -1n,
       canceled: true,
       cancelReason: "mvcc: duplicate watch ID provided on the WatchStream",
     });
     await v3.join(1);
-    expect(await watching.next()).toMatchObject({ watchId: 7, events: [{}] });
-    watching.send({ progressRequest: {} });
-    expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 3 } });
-    watching.send({ cancelRequest: { watchId: 7 } });
-    expect(await watching.next()).toMatchObject({ watchId: 7, canceled: true });
+    expect(await watching.next()).toMatchObject({ watchId: 7n, events: [{}] });
+    watching.send({ case: "progressRequest", value: {} });
+    expect(await watching.next()).toMatchObject({ watchId: -1n, events: [], header: { revision: 3n } });
+    watching.send({ case: "cancelRequest", value: { watchId: 7n } });
+    expect(await watching.next()).toMatchObject({ watchId: 7n, canceled: true });
     await v3.join(2);
-    watching.send({ progressRequest: {} });
-    expect(await watching.next()).toMatchObject({ watchId: -1, events: [], header: { revision: 4 } });
+    watching.send({ case: "progressRequest", value: {} });
+    expect(await watching.next()).toMatchObject({ watchId: -1n, events: [], header: { revision: 4n } });
+  });
+
+  test("may have the highest ID and start at the highest revision", async () => {
+    const v3 = await openV3Harness();
+    const highest = 2n ** 63n - 1n;
+    const watching = startWatch(v3, { watchId: highest, startRevision: highest });
+    expect(await watching.next()).toMatchObject({ created: true, watchId: highest });
+    await v3.join(1);
+    watching.send({ case: "cancelRequest", value: { watchId: highest } });
+    expect(await watching.next()).toMatchObject({ canceled: true, watchId: highest });
+  });
+
+  test("fails if its request repeats a nested message", async () => {
+    const { client } = await openV3Harness();
+    const single = encodeMessage(WatchRequestSchema, {
+      requestUnion: { case: "progressRequest", value: {} },
+    });
+    const repeated = Buffer.alloc(1000 * single.length, single);
+    expect(await client.catchStatus(client.call("Watch/Watch", repeated, (bytes) => bytes))).toBe(
+      "3 etcdserver: request is too large",
+    );
   });
 
   test("over more than one token is cancelled", async () => {
     const v3 = await openV3Harness();
     const watching = startWatch(v3, { key: utf8("/_etcd/registry/"), rangeEnd: utf8("/_etcd/registry0") });
-    expect(await watching.next()).toMatchObject({ created: true, canceled: true, watchId: -1 });
+    expect(await watching.next()).toMatchObject({ created: true, canceled: true, watchId: -1n });
   });
 
   test("gets DELETE events when its token is deleted", async () => {
@@ -436,7 +454,7 @@ describe("a v3 watch", () => {
     await v3.discovery.deleteToken(v3.token);
     const delivered = await watching.next();
     expect(events(v3, delivered)).toEqual(["DELETE"]);
-    expect(delivered.events[0]).toMatchObject({ kv: { modRevision: 4 }, prevKv: { createRevision: 3 } });
+    expect(delivered.events[0]).toMatchObject({ kv: { modRevision: 4n }, prevKv: { createRevision: 3n } });
   });
 
   test("ends with UNAVAILABLE if its token is deleted while its client does not read", async () => {
@@ -444,12 +462,12 @@ describe("a v3 watch", () => {
     const buildLongValue = (n: number): string =>
       Array.from({ length: 16 }, (_url, at) => `${"x".repeat(240)}${n}=${getPeerUrl(n * 16 + at)}`).join();
     for (let n = 0; n < 40; n++) await v3.join(n, buildLongValue(n));
-    const createRequest = newWatchCreateRequest({ ...members(v3), startRevision: 1 });
+    const requestUnion = { case: "createRequest", value: { ...members(v3), startRevision: 1n } } as const;
     const client = await RawClient.connect(v3.port);
     client.send(
       settings([Setting.initialWindowSize, 1000]),
       headers(1, httpHeaders("POST", "/etcdserverpb.Watch/Watch", "content-type", "application/grpc")),
-      data(1, message(encodeWatchRequest(newWatchRequest({ createRequest }))), false),
+      data(1, message(encodeMessage(WatchRequestSchema, { requestUnion })), false),
     );
     await client.waitForFrame(({ type, payload }) => type === "data" && payload.includes("xxx"));
     await v3.discovery.deleteToken(v3.token);
@@ -471,7 +489,7 @@ describe("a v3 watch", () => {
         discoveryUrls: [],
       });
     }
-    const watching = startWatch(v3, { startRevision: 1 });
+    const watching = startWatch(v3, { startRevision: 1n });
     await watching.next();
     const seen: string[] = [];
     while (seen.length < 250) seen.push(...events(v3, await watching.next()));

@@ -1,35 +1,40 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
 import type { V3Command } from "#etcd/state/command.ts";
 import { checkApplied, checkProposal, checkReads, needsCurrentAuthState } from "#etcd/state/permissions.ts";
-import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import type { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
 import {
-  AlarmAction,
-  newAlarmRequest,
-  newAuthUserAddRequest,
-  newAuthUserChangePasswordRequest,
-  newCompactionRequest,
-  newCompare,
-  newDeleteRangeRequest,
-  newLeaseGrantRequest,
-  newLeaseRevokeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
+  AuthDisableRequestSchema,
+  AuthRoleGetRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+  AuthUserGetRequestSchema,
+  AuthUserListRequestSchema,
+  CompactionRequestSchema,
+  CompareSchema,
+  DeleteRangeRequestSchema,
+  LeaseGrantRequestSchema,
+  LeaseRevokeRequestSchema,
   type PutRequest,
+  PutRequestSchema,
+  RangeRequestSchema,
   type RequestOp,
-} from "#wire/proto/gen/rpc.ts";
+  RequestOpSchema,
+  TxnRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { bytes, Member } from "./support/member.ts";
+import type { Fields } from "./mvcc/support/requests.ts";
+import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 /** Alice reads [a, b), writes [a, c), and holds lease 1 with key `a`; lease 2 has key `z`, which is not hers. */
 const member = new Member();
-for (const name of ["root", "alice"]) member.mustServe("authUserAdd", newAuthUserAddRequest({ name }));
+for (const name of ["root", "alice"]) member.mustServe("authUserAdd", { name });
 member.mustServe("authUserGrantRole", { user: "root", role: "root" });
 member.mustServe("authRoleAdd", { name: "r" });
 member.mustServe("authRoleAdd", { name: "other" });
-const grant = (permType: number, rangeEnd: string): void => {
+const grant = (permType: Permission_Type, rangeEnd: string): void => {
   const perm = { permType, key: bytes("a"), rangeEnd: bytes(rangeEnd) };
   member.mustServe("authRoleGrantPermission", { name: "r", perm });
 };
@@ -40,40 +45,40 @@ for (const [id, key] of [
   [1n, "a"],
   [2n, "z"],
 ] as const) {
-  member.mustServe("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
-  member.mustServe("put", newPutRequest({ key: bytes(key), lease: id }));
+  member.mustServe("leaseGrant", { ID: id, TTL: 60n });
+  member.mustServe("put", { key: bytes(key), lease: id });
 }
 member.mustServe("authEnable", {});
 const by = member.machine;
 const alice = member.as("alice");
 const root = member.as("root");
 
-const buildPut = (key: string, more: Partial<PutRequest> = {}): PutRequest =>
-  newPutRequest({ key: bytes(key), ...more });
-const put = (key: string, more: Partial<PutRequest> = {}): V3Command => ({
+const buildPut = (key: string, more: Fields<typeof PutRequestSchema> = {}): PutRequest =>
+  create(PutRequestSchema, { key: bytes(key), ...more });
+const put = (key: string, more: Fields<typeof PutRequestSchema> = {}): V3Command => ({
   kind: "put",
   request: buildPut(key, more),
 });
 const range = (key: string, rangeEnd = ""): V3Command => ({
   kind: "range",
-  request: newRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) }),
+  request: create(RangeRequestSchema, { key: bytes(key), rangeEnd: bytes(rangeEnd) }),
 });
 const deletion = (key: string, prevKv = false): V3Command => ({
   kind: "deleteRange",
-  request: newDeleteRangeRequest({ key: bytes(key), prevKv }),
+  request: create(DeleteRangeRequestSchema, { key: bytes(key), prevKv }),
 });
-const txn = (...success: readonly RequestOp[]): V3Command & { kind: "txn" } => ({
+const txn = (...success: RequestOp[]): V3Command & { kind: "txn" } => ({
   kind: "txn",
-  request: newTxnRequest({ success }),
+  request: create(TxnRequestSchema, { success }),
 });
-const opPut = (key: string, more: Partial<PutRequest> = {}): RequestOp =>
-  newRequestOp({ requestPut: buildPut(key, more) });
+const opPut = (key: string, more: Fields<typeof PutRequestSchema> = {}): RequestOp =>
+  create(RequestOpSchema, { request: { case: "requestPut", value: buildPut(key, more) } });
 const opDelete = (key: string, prevKv = false): RequestOp =>
-  newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key: bytes(key), prevKv }) });
+  create(RequestOpSchema, { request: { case: "requestDeleteRange", value: { key: bytes(key), prevKv } } });
 const opRange = (key: string): RequestOp =>
-  newRequestOp({ requestRange: newRangeRequest({ key: bytes(key) }) });
-const opTxn = (command: { readonly request: object }): RequestOp =>
-  newRequestOp({ requestTxn: newTxnRequest(command.request) });
+  create(RequestOpSchema, { request: { case: "requestRange", value: { key: bytes(key) } } });
+const opTxn = (command: V3Command & { kind: "txn" }): RequestOp =>
+  create(RequestOpSchema, { request: { case: "requestTxn", value: command.request } });
 
 type Verdict = "allowed" | Error;
 
@@ -111,26 +116,49 @@ test.each<[string, V3Command, Verdict]>([
   ["a delete on a writable key", deletion("b"), "allowed"],
   ["a delete with prevKv on a write-only key", deletion("b", true), denied],
   ["a delete on a forbidden key", deletion("z"), denied],
-  ["revoking a lease", { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 1n }) }, "allowed"],
+  [
+    "revoking a lease",
+    { kind: "leaseRevoke", request: create(LeaseRevokeRequestSchema, { ID: 1n }) },
+    "allowed",
+  ],
   [
     "revoking a lease on a forbidden key",
-    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 2n }) },
+    { kind: "leaseRevoke", request: create(LeaseRevokeRequestSchema, { ID: 2n }) },
     denied,
   ],
   [
     "revoking an unknown lease",
-    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
+    { kind: "leaseRevoke", request: create(LeaseRevokeRequestSchema, { ID: 3n }) },
     "allowed",
   ],
-  ["granting a lease", { kind: "leaseGrant", request: newLeaseGrantRequest() }, "allowed"],
-  ["getting their own user", { kind: "authUserGet", request: { name: "alice" } }, "allowed"],
-  ["getting another user", { kind: "authUserGet", request: { name: "root" } }, denied],
-  ["getting their own role", { kind: "authRoleGet", request: { role: "r" } }, "allowed"],
-  ["getting another role", { kind: "authRoleGet", request: { role: "other" } }, denied],
-  ["listing all users", { kind: "authUserList", request: {} }, denied],
+  ["granting a lease", { kind: "leaseGrant", request: create(LeaseGrantRequestSchema) }, "allowed"],
+  [
+    "getting their own user",
+    { kind: "authUserGet", request: create(AuthUserGetRequestSchema, { name: "alice" }) },
+    "allowed",
+  ],
+  [
+    "getting another user",
+    { kind: "authUserGet", request: create(AuthUserGetRequestSchema, { name: "root" }) },
+    denied,
+  ],
+  [
+    "getting their own role",
+    { kind: "authRoleGet", request: create(AuthRoleGetRequestSchema, { role: "r" }) },
+    "allowed",
+  ],
+  [
+    "getting another role",
+    { kind: "authRoleGet", request: create(AuthRoleGetRequestSchema, { role: "other" }) },
+    denied,
+  ],
+  ["listing all users", { kind: "authUserList", request: create(AuthUserListRequestSchema) }, denied],
   [
     "changing their own password",
-    { kind: "authUserChangePassword", request: newAuthUserChangePasswordRequest({ name: "alice" }) },
+    {
+      kind: "authUserChangePassword",
+      request: create(AuthUserChangePasswordRequestSchema, { name: "alice" }),
+    },
     denied,
   ],
 ])("a user's permission is checked correctly for %s", (_, command, expected) => {
@@ -157,7 +185,7 @@ test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
   expect(checkOnProposal(command)).toBe(whenProposed);
   const otherBranch: V3Command = {
     kind: "txn",
-    request: newTxnRequest({ failure: command.request.success }),
+    request: create(TxnRequestSchema, { failure: command.request.success }),
   };
   expect(checkOnApply(otherBranch)).toBe(whenApplied);
   expect(checkOnProposal(otherBranch)).toBe(whenProposed);
@@ -166,8 +194,8 @@ test.each<[string, V3Command & { kind: "txn" }, Verdict, Verdict]>([
 });
 
 test("a transaction's compares require read permission", () => {
-  const compare = [newCompare({ key: bytes("b") })];
-  const outer: V3Command = { kind: "txn", request: newTxnRequest({ compare }) };
+  const compare = [create(CompareSchema, { key: bytes("b") })];
+  const outer: V3Command & { kind: "txn" } = { kind: "txn", request: create(TxnRequestSchema, { compare }) };
   expect([checkOnApply(outer), checkOnProposal(outer)]).toEqual([denied, denied]);
   const inner = txn(opTxn(outer));
   expect([checkOnApply(inner), checkOnProposal(inner)]).toEqual(["allowed", denied]);
@@ -190,8 +218,11 @@ test("top-level ranges are checked at proposal and by checkReads, but not when a
 });
 
 test("only root may propose alarm changes, any user may list alarms, and apply checks neither", () => {
-  const alarm = (action: number): V3Command => ({ kind: "alarm", request: newAlarmRequest({ action }) });
-  const { get, activate, deactivate } = AlarmAction;
+  const alarm = (action: AlarmRequest_AlarmAction): V3Command => ({
+    kind: "alarm",
+    request: create(AlarmRequestSchema, { action }),
+  });
+  const { GET: get, ACTIVATE: activate, DEACTIVATE: deactivate } = AlarmRequest_AlarmAction;
   expect([get, activate, deactivate].map((action) => checkOnProposal(alarm(action)))).toEqual([
     "allowed",
     denied,
@@ -215,7 +246,7 @@ test("only root may propose alarm changes, any user may list alarms, and apply c
 });
 
 test("only root may propose a compaction, and apply does not check it", () => {
-  const compaction: V3Command = { kind: "compaction", request: newCompactionRequest() };
+  const compaction: V3Command = { kind: "compaction", request: create(CompactionRequestSchema) };
   expect([NOBODY, alice, root].map((caller) => checkOnProposal(compaction, caller))).toEqual([
     RPC_ERRORS.userEmpty,
     denied,
@@ -234,8 +265,8 @@ test("needsCurrentAuthState flags transactions with checks that run only before 
 
 test("proposing a lease grant or revoke requires a user, but applying it does not", () => {
   for (const command of [
-    { kind: "leaseGrant", request: newLeaseGrantRequest() },
-    { kind: "leaseRevoke", request: newLeaseRevokeRequest({ id: 3n }) },
+    { kind: "leaseGrant", request: create(LeaseGrantRequestSchema) },
+    { kind: "leaseRevoke", request: create(LeaseRevokeRequestSchema, { ID: 3n }) },
   ] as const) {
     expect(checkOnProposal(command, NOBODY)).toBe(RPC_ERRORS.userEmpty);
     expect(checkOnApply(command, NOBODY)).toBe("allowed");
@@ -246,7 +277,9 @@ test("an anonymous caller may only do what needs no permission", () => {
   expect(checkOnApply(put("a"), NOBODY)).toBe(RPC_ERRORS.userEmpty);
   expect(checkOnProposal(txn(opPut("a")), NOBODY)).toBe(RPC_ERRORS.userEmpty);
   expect(checkOnApply(txn(), NOBODY)).toBe("allowed");
-  expect(checkOnApply({ kind: "authDisable", request: {} }, NOBODY)).toBe(RPC_ERRORS.userEmpty);
+  expect(checkOnApply({ kind: "authDisable", request: create(AuthDisableRequestSchema) }, NOBODY)).toBe(
+    RPC_ERRORS.userEmpty,
+  );
 });
 
 test("a caller with an outdated auth revision is rejected", () => {
@@ -260,7 +293,7 @@ test("while auth is disabled, anonymous callers may do everything", () => {
   for (const command of [
     put("z"),
     txn(opTxn(txn(opPut("z")))),
-    { kind: "authDisable", request: {} } as const,
+    { kind: "authDisable", request: create(AuthDisableRequestSchema) } as const,
   ]) {
     for (const check of [checkApplied, checkProposal]) {
       expect(
@@ -274,18 +307,17 @@ test("while auth is disabled, anonymous callers may do everything", () => {
 
 test("with etcd 3.4 members, a lease revoke by root with an outdated auth revision is rejected", () => {
   const cluster = new Member();
-  cluster.mustServe("authUserAdd", newAuthUserAddRequest({ name: "root" }));
+  cluster.mustServe("authUserAdd", { name: "root" });
   cluster.mustServe("authUserGrantRole", { user: "root", role: "root" });
   for (const id of [1n, 2n]) {
-    cluster.mustServe("leaseGrant", newLeaseGrantRequest({ id, ttl: 60 }));
-    cluster.mustServe("put", newPutRequest({ key: bytes(`k${id}`), lease: id }));
+    cluster.mustServe("leaseGrant", { ID: id, TTL: 60n });
+    cluster.mustServe("put", { key: bytes(`k${id}`), lease: id });
   }
   cluster.mustServe("authEnable", {});
   const before = cluster.as("root");
   cluster.mustServe("authRoleAdd", { name: "new" }, before);
   const end = (id: bigint, hasOldMembers: boolean, caller: AuthCaller): unknown => {
-    const header = { id: 1n, ...caller };
-    const request = newInternalRaftRequest({ header, leaseRevoke: newLeaseRevokeRequest({ id }) });
+    const request = buildRaftRequest("leaseRevoke", { ID: id }, caller);
     const outcome = cluster.apply(request, { hasOldMembers });
     return outcome.type === "rejected" ? outcome.error : outcome.type;
   };

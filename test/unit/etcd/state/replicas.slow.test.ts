@@ -3,36 +3,39 @@
  * backend now and then. This does not hold for etcd; see docs/internals/differences.md.
  */
 
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
 import {
-  newCompare,
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
+  CompareSchema,
+  DeleteRangeRequestSchema,
+  PutRequestSchema,
+  RangeRequestSchema,
   type RequestOp,
+  RequestOpSchema,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+  TxnRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
+import { asEnum } from "./mvcc/support/arbitrary.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 const key = fc.constantFrom("a", "b", "c", "d").map(bytes);
 const rangeEnd = fc.constantFrom("", "", "b", "c", "\0").map(bytes);
 const lease = fc.constantFrom(0n, 0n, 1n, 2n);
-const revision = fc.constantFrom(0, 0, 0, 1, 3, 8, 90);
+const revision = fc.constantFrom(0n, 0n, 0n, 1n, 3n, 8n, 90n);
 const name = fc.constantFrom("root", "alice", "bob");
 const role = fc.constantFrom("root", "r", "w");
 const flag = fc.boolean();
 const rarely = fc.integer({ min: 0, max: 9 }).map((chance) => chance === 0);
 
 const range = fc
-  .record({ key, rangeEnd, revision, sortTarget: fc.constantFrom(0, 0, 0, 4, 9) })
-  .map((fields) => newRangeRequest(fields));
+  .record({ key, rangeEnd, revision, sortTarget: asEnum(fc.constantFrom(0, 0, 0, 4, 9)) })
+  .map((fields) => create(RangeRequestSchema, fields));
 const put = fc
   .record({
     key,
@@ -42,32 +45,43 @@ const put = fc
     ignoreValue: rarely,
     ignoreLease: rarely,
   })
-  .map((fields) => newPutRequest(fields));
-const deletion = fc.record({ key, rangeEnd, prevKv: flag }).map((fields) => newDeleteRangeRequest(fields));
+  .map((fields) => create(PutRequestSchema, fields));
+const deletion = fc
+  .record({ key, rangeEnd, prevKv: flag })
+  .map((fields) => create(DeleteRangeRequestSchema, fields));
 const compare = fc
   .record({
     key,
     target: fc.constantFrom(0, 1, 2),
     result: fc.constantFrom(0, 1, 2, 3),
-    version: fc.constantFrom(0, 1),
+    targetUnion: fc.record({ case: fc.constant("version"), value: fc.constantFrom(0n, 1n) }),
   })
-  .map((fields) => newCompare(fields));
+  .map((fields) => create(CompareSchema, fields));
 
 function txnArbitrary(op: fc.Arbitrary<RequestOp>): fc.Arbitrary<TxnRequest> {
   const ops = fc.array(op, { maxLength: 3 });
   return fc
     .record({ compare: fc.array(compare, { maxLength: 2 }), success: ops, failure: ops })
-    .map((fields) => newTxnRequest(fields));
+    .map((fields) => create(TxnRequestSchema, fields));
 }
 const flatOp = fc.oneof(
-  range.map((requestRange) => newRequestOp({ requestRange })),
-  put.map((requestPut) => newRequestOp({ requestPut })),
-  deletion.map((requestDeleteRange) => newRequestOp({ requestDeleteRange })),
+  range.map((requestRange) =>
+    create(RequestOpSchema, { request: { case: "requestRange", value: requestRange } }),
+  ),
+  put.map((requestPut) => create(RequestOpSchema, { request: { case: "requestPut", value: requestPut } })),
+  deletion.map((requestDeleteRange) =>
+    create(RequestOpSchema, { request: { case: "requestDeleteRange", value: requestDeleteRange } }),
+  ),
 );
 const txn = txnArbitrary(
   fc.oneof(
     { weight: 4, arbitrary: flatOp },
-    { weight: 1, arbitrary: txnArbitrary(flatOp).map((requestTxn) => newRequestOp({ requestTxn })) },
+    {
+      weight: 1,
+      arbitrary: txnArbitrary(flatOp).map((requestTxn) =>
+        create(RequestOpSchema, { request: { case: "requestTxn", value: requestTxn } }),
+      ),
+    },
   ),
 );
 
@@ -75,8 +89,8 @@ const permission = fc.record({ permType: fc.constantFrom(0, 1, 2), key, rangeEnd
 const member = fc.constantFrom(1n, 2n);
 
 type Step = readonly [...Parameters<typeof buildRaftRequest>];
-const step = (kind: Step[0], request: fc.Arbitrary<object>): fc.Arbitrary<Step> =>
-  request.map((fields) => [kind, fields] as unknown as Step);
+const step = <K extends V3Kind>(kind: K, request: fc.Arbitrary<V3RequestInits[K]>): fc.Arbitrary<Step> =>
+  request.map((fields) => [kind, fields]);
 
 const anyStep: fc.Arbitrary<Step> = fc.oneof(
   { weight: 8, arbitrary: step("txn", txn) },
@@ -85,16 +99,18 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: step("range", range) },
   {
     weight: 1,
-    arbitrary: step("compaction", fc.record({ revision: fc.integer({ min: 0, max: 20 }), physical: flag })),
+    arbitrary: step("compaction", fc.record({ revision: fc.bigInt({ min: 0n, max: 20n }), physical: flag })),
   },
-  { weight: 4, arbitrary: step("leaseGrant", fc.record({ id: lease, ttl: fc.constantFrom(0, 60) })) },
-  { weight: 2, arbitrary: step("leaseRevoke", fc.record({ id: lease })) },
+  { weight: 4, arbitrary: step("leaseGrant", fc.record({ ID: lease, TTL: fc.constantFrom(0n, 60n) })) },
+  { weight: 2, arbitrary: step("leaseRevoke", fc.record({ ID: lease })) },
   {
     weight: 1,
     arbitrary: step(
       "leaseCheckpoint",
       fc.record({
-        checkpoints: fc.array(fc.record({ id: lease, remainingTtl: fc.nat(50) }), { maxLength: 2 }),
+        checkpoints: fc.array(fc.record({ ID: lease, remainingTTL: fc.nat(50).map(BigInt) }), {
+          maxLength: 2,
+        }),
       }),
     ),
   },
@@ -102,7 +118,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
     weight: 2,
     arbitrary: step(
       "alarm",
-      fc.record({ action: fc.constantFrom(0, 1, 2, 2), memberId: member, alarm: fc.nat(3) }),
+      fc.record({ action: fc.constantFrom(0, 1, 2, 2), memberID: member, alarm: asEnum(fc.nat(3)) }),
     ),
   },
   { weight: 2, arbitrary: step("authEnable", fc.constant({})) },
@@ -123,7 +139,6 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
         name,
         password: fc.constant(""),
         hashedPassword: fc.constantFrom("aGFzaA==", "?"),
-        options: fc.constant(undefined),
       }),
     ),
   },
@@ -168,14 +183,14 @@ function isAppliedDespiteError(
   if (error === RPC_ERRORS.noSpace) return !serving.machine.alarms.isActive(1);
   return (
     request !== undefined &&
-    [...request.success, ...request.failure].some((op) => op.requestRange !== undefined)
+    [...request.success, ...request.failure].some((op) => op.request.case === "requestRange")
   );
 }
 
 /** These steps enable auth, so that permissions matter from the start. Alice may put in [a, c), and read only `a`. */
 const USERS: readonly Step[] = [
-  ["authUserAdd", { name: "root", password: "", hashedPassword: "aGFzaA==", options: undefined }],
-  ["authUserAdd", { name: "alice", password: "", hashedPassword: "aGFzaA==", options: undefined }],
+  ["authUserAdd", { name: "root", password: "", hashedPassword: "aGFzaA==" }],
+  ["authUserAdd", { name: "alice", password: "", hashedPassword: "aGFzaA==" }],
   ["authUserGrantRole", { user: "root", role: "root" }],
   ["authRoleAdd", { name: "r" }],
   ["authRoleGrantPermission", { name: "r", perm: { permType: 1, key: bytes("a"), rangeEnd: bytes("c") } }],

@@ -79,7 +79,7 @@ test.each(SEEDS)("compactions between writes change nothing visible at any step 
   pair.apply(...writes.splice(0, 40));
   await pair.crashAtEveryStep(async (step) => {
     while (writes.length > 0) {
-      pair.apply({ compaction: { revision: kv.revision - random.below(6), physical: false } });
+      pair.apply({ compaction: { revision: BigInt(kv.revision - random.below(6)) } });
       // A compaction may still run when the next one arrives, or wait for a reader.
       const release = random.below(4) === 0 ? kv.hold() : undefined;
       for (let slices = random.below(25); slices > 0 && kv.compactSlice(1); slices -= 1)
@@ -101,10 +101,7 @@ test("a compaction of several chunks of the index changes nothing visible at any
   pair.apply({ txn: buildTxn(keys.map((key) => putOp(key))) });
   for (const key of [keys[0], random.pick(keys), keys.at(-1)].map(String))
     pair.apply({ put: buildPut(key, "again") }, { deleteRange: buildDelete(key) });
-  pair.apply(
-    { put: buildPut("last") },
-    { compaction: { revision: pair.model.revision + 1, physical: false } },
-  );
+  pair.apply({ put: buildPut("last") }, { compaction: { revision: BigInt(pair.model.revision + 1) } });
   const steps = await pair.crashAtEveryStep(async (step) => {
     for (let before = 0; kv.compactSlice(1); before = kv.compactedCount)
       await step(kv.compactedCount > before ? "deletion" : "scan");
@@ -119,7 +116,7 @@ test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)"
   const pair = new Pair();
   const { lessor } = pair.machine;
   for (let id = 10n; id < 16n; id += 1n) {
-    pair.apply({ leaseGrant: { id, ttl: random.between(2, 9) } });
+    pair.apply({ leaseGrant: { ID: id, TTL: BigInt(random.between(2, 9)) } });
     for (let count = random.below(4); count > 0; count -= 1)
       pair.apply({ put: buildPut(`leased${random.below(12)}`, "", { lease: id }) });
   }
@@ -131,7 +128,7 @@ test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)"
     const before = await readState(machine);
     machine.lessor.promote(0, 0);
     for (const id of machine.lessor.takeExpired(AFTER_ALL_LEASES_MS))
-      applyEntry(machine, { leaseRevoke: { id } }, machine.backend.consistentIndex + 1);
+      applyEntry(machine, { leaseRevoke: { ID: id } }, machine.backend.consistentIndex + 1);
     const after = await readState(openV3(machine.backend));
     expect(after.leases).toEqual([]);
     expect(after.keys).toEqual(before.keys.filter((key) => key.endsWith("lease 0")));
@@ -140,7 +137,7 @@ test.each(SEEDS)("an expired lease and its keys disappear in one step (seed %i)"
   const steps = await pair.crashAtEveryStep(async (step) => {
     for (let now = 0; now <= 10_000; now += 1000) {
       for (const id of lessor.takeExpired(now)) {
-        pair.apply(...writes.splice(0, random.below(5)), { leaseRevoke: { id } });
+        pair.apply(...writes.splice(0, random.below(5)), { leaseRevoke: { ID: id } });
         await step("a revocation");
       }
     }

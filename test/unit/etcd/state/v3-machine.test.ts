@@ -1,38 +1,38 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { ClusterVersionSetRequestSchema } from "#wire/proto/gen/membership_pb.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import {
-  AlarmAction,
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
   AlarmType,
-  newAlarmRequest,
-  newAuthUserAddRequest,
-  newCompactionRequest,
-  newDeleteRangeRequest,
-  newLeaseCheckpointRequest,
-  newLeaseGrantRequest,
-  newLeaseRevokeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
+  AuthStatusResponseSchema,
+  AuthUserGetResponseSchema,
+  LeaseGrantResponseSchema,
+  PutRequestSchema,
+  RangeRequestSchema,
+  RequestOpSchema,
+  ResponseHeaderSchema,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+  TxnRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { type Fields, unknownEnum } from "./mvcc/support/requests.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
-const put = (key: string, more: Partial<ReturnType<typeof newPutRequest>> = {}) =>
-  newPutRequest({ key: bytes(key), value: bytes("v"), ...more });
+const put = (key: string, more: Fields<typeof PutRequestSchema> = {}) =>
+  create(PutRequestSchema, { key: bytes(key), value: bytes("v"), ...more });
 const buildRange = (key: string, rangeEnd = "") =>
-  newRangeRequest({ key: bytes(key), rangeEnd: bytes(rangeEnd) });
-const grant = (id: bigint, ttl = 60) => newLeaseGrantRequest({ id, ttl });
-const alarm = (action: number, type: number, memberId = 1n) =>
-  newAlarmRequest({ action, alarm: type, memberId });
-const { activate, deactivate, get } = AlarmAction;
-const { nospace, corrupt, none } = AlarmType;
+  create(RangeRequestSchema, { key: bytes(key), rangeEnd: bytes(rangeEnd) });
+const grant = (id: bigint, TTL = 60n) => ({ ID: id, TTL });
+const alarm = (action: AlarmRequest_AlarmAction, type: AlarmType, memberID = 1n) =>
+  create(AlarmRequestSchema, { action, alarm: type, memberID });
+const { ACTIVATE: activate, DEACTIVATE: deactivate, GET: get } = AlarmRequest_AlarmAction;
+const { NOSPACE: nospace, CORRUPT: corrupt, NONE: none } = AlarmType;
 
 /** Root, alice who writes in [a, c) and reads in [a, b), and auth enabled. */
 function withUsers(member = new Member()): Member {
-  for (const name of ["root", "alice"])
-    member.mustServe("authUserAdd", newAuthUserAddRequest({ name, hashedPassword: "aGFzaA==" }));
+  for (const name of ["root", "alice"]) member.mustServe("authUserAdd", { name, hashedPassword: "aGFzaA==" });
   member.mustServe("authUserGrantRole", { user: "root", role: "root" });
   member.mustServe("authRoleAdd", { name: "r" });
   for (const [permType, rangeEnd] of [
@@ -51,19 +51,20 @@ function withUsers(member = new Member()): Member {
 
 test("a response header from the state machine carries only the store's revision", () => {
   const member = new Member();
-  const header = (revision: number): object => ({ clusterId: 0n, memberId: 0n, revision, raftTerm: 0 });
-  expect(member.mustServe("leaseGrant", grant(7n, 1))).toEqual({
-    header: header(1),
-    id: 7n,
-    ttl: 2,
-    error: "",
-  });
-  expect(member.mustServe("put", put("a")).header).toEqual(header(2));
-  expect(member.mustServe("compaction", newCompactionRequest({ revision: 2 })).header).toEqual(header(2));
-  expect(member.mustServe("leaseCheckpoint", newLeaseCheckpointRequest()).header).toEqual(header(2));
-  expect(member.mustServe("authStatus", {})).toEqual({ header: header(2), enabled: false, authRevision: 1 });
-  expect(member.mustServe("authUserAdd", newAuthUserAddRequest({ name: "u" })).header).toEqual(header(2));
-  expect(member.mustServe("authUserGet", { name: "u" })).toEqual({ header: header(2), roles: [] });
+  const header = (revision: bigint) => create(ResponseHeaderSchema, { revision });
+  expect(member.mustServe("leaseGrant", grant(7n, 1n))).toEqual(
+    create(LeaseGrantResponseSchema, { header: header(1n), ID: 7n, TTL: 2n }),
+  );
+  expect(member.mustServe("put", put("a")).header).toEqual(header(2n));
+  expect(member.mustServe("compaction", { revision: 2n }).header).toEqual(header(2n));
+  expect(member.mustServe("leaseCheckpoint", {}).header).toEqual(header(2n));
+  expect(member.mustServe("authStatus", {})).toEqual(
+    create(AuthStatusResponseSchema, { header: header(2n), enabled: false, authRevision: 1n }),
+  );
+  expect(member.mustServe("authUserAdd", { name: "u" }).header).toEqual(header(2n));
+  expect(member.mustServe("authUserGet", { name: "u" })).toEqual(
+    create(AuthUserGetResponseSchema, { header: header(2n), roles: [] }),
+  );
 });
 
 test("revoking a lease deletes its keys in order in one revision, or in none if it has no keys", () => {
@@ -72,13 +73,13 @@ test("revoking a lease deletes its keys in order in one revision, or in none if 
   member.mustServe("leaseGrant", grant(2n));
   for (const key of ["b", "a", "c"]) member.mustServe("put", put(key, { lease: 1n }));
   member.mustServe("put", put("c"));
-  expect(member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 2n })).header?.revision).toBe(5);
-  expect(member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).header?.revision).toBe(6);
+  expect(member.mustServe("leaseRevoke", { ID: 2n }).header?.revision).toBe(5n);
+  expect(member.mustServe("leaseRevoke", { ID: 1n }).header?.revision).toBe(6n);
   expect(member.contents.filter((line) => line.startsWith("key 6_"))).toEqual([
     "key 6_0t 0a0161",
     "key 6_1t 0a0162",
   ]);
-  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n }))).toEqual({
+  expect(member.serve("leaseRevoke", { ID: 1n })).toEqual({
     type: "rejected",
     error: RPC_ERRORS.leaseNotFound,
   });
@@ -96,8 +97,8 @@ test("keys are attached to their leases again after a restart", () => {
   member.mustServe("put", put("b"));
   member.restart();
   expect(member.machine.lessor.listKeys(1n)).toEqual(["a"]);
-  member.mustServe("leaseRevoke", newLeaseRevokeRequest({ id: 1n }));
-  expect(member.mustServe("range", buildRange("\0", "\0"))).toMatchObject({ count: 1 });
+  member.mustServe("leaseRevoke", { ID: 1n });
+  expect(member.mustServe("range", buildRange("\0", "\0"))).toMatchObject({ count: 1n });
 });
 
 test("one entry checkpoints several leases, and skips unknown ones", () => {
@@ -108,9 +109,9 @@ test("one entry checkpoints several leases, and skips unknown ones", () => {
   member.mustServe("leaseGrant", grant(2n));
   member.mustServe("leaseCheckpoint", {
     checkpoints: [
-      { id: 1n, remainingTtl: 30 },
-      { id: 9n, remainingTtl: 30 },
-      { id: 2n, remainingTtl: 20 },
+      { ID: 1n, remainingTTL: 30n },
+      { ID: 9n, remainingTTL: 30n },
+      { ID: 2n, remainingTTL: 20n },
     ],
   });
   member.restart();
@@ -130,24 +131,24 @@ test("read-only requests are skipped on a member where no client waits", () => {
 
 test("membership commands are passed on, and unknown ones are reported", () => {
   const member = new Member();
-  const request = { ver: "3.5.0" };
+  const request = create(ClusterVersionSetRequestSchema, { ver: "3.5.0" });
   expect(member.apply(buildRaftRequest("clusterVersionSet", request), {})).toEqual({
     type: "membership",
     command: { kind: "clusterVersionSet", request },
   });
-  expect(member.apply(newInternalRaftRequest(), {})).toEqual({ type: "unknown" });
+  expect(member.apply(create(InternalRaftRequestSchema), {})).toEqual({ type: "unknown" });
   // If a request has several commands, the first one in etcd's order is used.
-  const both = newInternalRaftRequest({
+  const both = create(InternalRaftRequestSchema, {
     put: put("a"),
-    deleteRange: newDeleteRangeRequest(),
+    deleteRange: {},
     authEnable: {},
   });
-  expect(member.apply(both, {})).toMatchObject({ type: "responded", response: { header: { revision: 2 } } });
+  expect(member.apply(both, {})).toMatchObject({ type: "responded", response: { header: { revision: 2n } } });
 });
 
 test("a request without a header is treated as anonymous", () => {
   const member = withUsers();
-  expect(member.apply(newInternalRaftRequest({ put: put("a") }), {})).toEqual({
+  expect(member.apply(create(InternalRaftRequestSchema, { put: put("a") }), {})).toEqual({
     type: "rejected",
     error: RPC_ERRORS.userEmpty,
   });
@@ -171,10 +172,12 @@ test("a write beyond the quota is applied, but returns a NOSPACE error", () => {
     error: RPC_ERRORS.noSpace,
   });
   expect(member.machine.kv.revision).toBe(3);
-  const txn = newTxnRequest({ success: [newRequestOp({ requestPut: put("c") })] });
+  const txn = create(TxnRequestSchema, {
+    success: [create(RequestOpSchema, { request: { case: "requestPut", value: put("c") } })],
+  });
   expect(member.serve("txn", txn)).toEqual({ type: "rejected", error: RPC_ERRORS.noSpace });
   expect(member.machine.kv.revision).toBe(4);
-  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("responded");
+  expect(member.serve("deleteRange", { key: bytes("a") }).type).toBe("responded");
   // Any other error takes precedence over the quota's.
   expect(member.serve("put", put("a", { lease: 5n }))).toEqual({
     type: "rejected",
@@ -196,23 +199,25 @@ test("the NOSPACE alarm blocks puts and lease grants, but not deletes, revokes o
   member.mustServe("put", put("a"));
   member.mustServe("leaseGrant", grant(1n));
   expect(member.mustServe("alarm", alarm(activate, nospace))).toMatchObject({
-    alarms: [{ memberId: 1n, alarm: nospace }],
+    alarms: [{ memberID: 1n, alarm: nospace }],
   });
   const rejected = { type: "rejected", error: RPC_ERRORS.noSpace };
-  const writing = [newRequestOp({ requestPut: put("b") })];
-  const inside = newTxnRequest({ success: writing });
+  const writing = [create(RequestOpSchema, { request: { case: "requestPut", value: put("b") } })];
+  const inside = create(TxnRequestSchema, { success: writing });
   expect(member.serve("put", put("b"))).toEqual(rejected);
   expect(member.serve("leaseGrant", grant(2n))).toEqual(rejected);
   expect(member.serve("txn", inside)).toEqual(rejected);
-  expect(member.serve("txn", newTxnRequest({ failure: writing }))).toEqual(rejected);
+  expect(member.serve("txn", { failure: writing })).toEqual(rejected);
   // No member checks nested transactions for puts.
-  expect(member.serve("txn", newTxnRequest({ success: [newRequestOp({ requestTxn: inside })] })).type).toBe(
-    "responded",
-  );
+  expect(
+    member.serve("txn", {
+      success: [create(RequestOpSchema, { request: { case: "requestTxn", value: inside } })],
+    }).type,
+  ).toBe("responded");
   expect(member.machine.kv.revision).toBe(3);
-  expect(member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })).type).toBe("responded");
-  expect(member.serve("compaction", newCompactionRequest({ revision: 2 })).type).toBe("responded");
-  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })).type).toBe("responded");
+  expect(member.serve("leaseRevoke", { ID: 1n }).type).toBe("responded");
+  expect(member.serve("compaction", { revision: 2n }).type).toBe("responded");
+  expect(member.serve("deleteRange", { key: bytes("a") }).type).toBe("responded");
   member.mustServe("alarm", alarm(deactivate, nospace));
   expect(member.serve("put", put("b")).type).toBe("responded");
 });
@@ -227,15 +232,15 @@ test("the CORRUPT alarm blocks key and lease requests, and survives a restart", 
   const outcomes = [
     member.serve("put", put("b")),
     member.serve("range", buildRange("b")),
-    member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") })),
-    member.serve("txn", newTxnRequest()),
-    member.serve("compaction", newCompactionRequest()),
+    member.serve("deleteRange", { key: bytes("a") }),
+    member.serve("txn", {}),
+    member.serve("compaction", {}),
     member.serve("leaseGrant", grant(2n)),
-    member.serve("leaseRevoke", newLeaseRevokeRequest({ id: 1n })),
+    member.serve("leaseRevoke", { ID: 1n }),
   ];
   for (const outcome of outcomes) expect(outcome).toEqual(rejected);
   expect(member.contents).toEqual(before);
-  expect(member.serve("leaseCheckpoint", newLeaseCheckpointRequest()).type).toBe("responded");
+  expect(member.serve("leaseCheckpoint", {}).type).toBe("responded");
   expect(member.serve("authUserList", {}).type).toBe("responded");
 });
 
@@ -250,20 +255,20 @@ test("alarms are listed, activated and deactivated; unknown types and actions do
   const member = new Member();
   const alarms = (request: ReturnType<typeof alarm>): unknown => member.mustServe("alarm", request);
   alarms(alarm(activate, nospace, 2n));
-  expect(alarms(alarm(activate, nospace, 2n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
-  expect(alarms(alarm(get, none, 9n))).toMatchObject({ alarms: [{ memberId: 2n, alarm: nospace }] });
+  expect(alarms(alarm(activate, nospace, 2n))).toMatchObject({ alarms: [{ memberID: 2n, alarm: nospace }] });
+  expect(alarms(alarm(get, none, 9n))).toMatchObject({ alarms: [{ memberID: 2n, alarm: nospace }] });
   expect(alarms(alarm(get, corrupt))).toMatchObject({ alarms: [] });
   for (const request of [
     alarm(deactivate, nospace, 1n),
     alarm(deactivate, none, 0n),
     alarm(activate, none),
-    alarm(activate, 9),
-    alarm(9, nospace),
+    alarm(activate, unknownEnum(9)),
+    alarm(unknownEnum(9), nospace),
   ]) {
     expect(alarms(request)).toMatchObject({ alarms: [] });
   }
   expect(alarms(alarm(deactivate, nospace, 2n))).toMatchObject({
-    alarms: [{ memberId: 2n, alarm: nospace }],
+    alarms: [{ memberID: 2n, alarm: nospace }],
   });
   expect(alarms(alarm(get, none))).toMatchObject({ alarms: [] });
 });
@@ -272,7 +277,7 @@ test("permissions are still checked while an alarm is active", () => {
   const member = withUsers();
   member.mustServe("alarm", alarm(activate, nospace));
   expect(member.serve("authDisable", {})).toEqual({ type: "rejected", error: RPC_ERRORS.userEmpty });
-  expect(member.serve("deleteRange", newDeleteRangeRequest({ key: bytes("a") }), member.as("x"))).toEqual({
+  expect(member.serve("deleteRange", { key: bytes("a") }, member.as("x"))).toEqual({
     type: "rejected",
     error: RPC_ERRORS.permissionDenied,
   });
@@ -282,26 +287,35 @@ test("permissions are still checked while an alarm is active", () => {
 
 /** Builds a transaction with the given range, which is meant to fail, and a put of `a`. */
 const putAndRead = (read: ReturnType<typeof buildRange>): TxnRequest =>
-  newTxnRequest({ success: [newRequestOp({ requestRange: read }), newRequestOp({ requestPut: put("a") })] });
+  create(TxnRequestSchema, {
+    success: [
+      create(RequestOpSchema, { request: { case: "requestRange", value: read } }),
+      create(RequestOpSchema, { request: { case: "requestPut", value: put("a") } }),
+    ],
+  });
 
 test.each([
   [
     "at a future revision",
-    () => newRangeRequest({ key: bytes("a"), revision: 99 }),
+    () => create(RangeRequestSchema, { key: bytes("a"), revision: 99n }),
     RPC_ERRORS.futureRevision,
   ],
-  ["at a compacted revision", () => newRangeRequest({ key: bytes("a"), revision: 2 }), RPC_ERRORS.compacted],
+  [
+    "at a compacted revision",
+    () => create(RangeRequestSchema, { key: bytes("a"), revision: 2n }),
+    RPC_ERRORS.compacted,
+  ],
   ["without permission", () => buildRange("b"), RPC_ERRORS.permissionDenied],
   [
     "with an unknown sort target",
-    () => newRangeRequest({ key: bytes("a"), sortTarget: 9 }),
+    () => create(RangeRequestSchema, { key: bytes("a"), sortTarget: unknownEnum(9) }),
     RPC_ERRORS.invalidSortOption,
   ],
 ])("a transaction with a range %s fails, but applies its writes", (_, read, error) => {
   const members = [withUsers(), withUsers()] as const;
   for (const member of members) {
     for (const key of ["a", "a", "a"]) member.mustServe("put", put(key), member.as("root"));
-    member.mustServe("compaction", newCompactionRequest({ revision: 3 }));
+    member.mustServe("compaction", { revision: 3n });
   }
   const [serving, other] = members;
   const request = buildRaftRequest("txn", putAndRead(read()), serving.as("alice"));
@@ -316,8 +330,11 @@ test("a transaction whose writes are also rejected changes nothing on any member
   const other = withUsers();
   const before = serving.contents;
   for (const denied of [put("x"), put("a", { lease: 9n })]) {
-    const txn = newTxnRequest({
-      success: [newRequestOp({ requestRange: buildRange("b") }), newRequestOp({ requestPut: denied })],
+    const txn = create(TxnRequestSchema, {
+      success: [
+        create(RequestOpSchema, { request: { case: "requestRange", value: buildRange("b") } }),
+        create(RequestOpSchema, { request: { case: "requestPut", value: denied } }),
+      ],
     });
     const request = buildRaftRequest("txn", txn, serving.as("alice"));
     expect(serving.apply(request, { isServing: true }).type).toBe("rejected");

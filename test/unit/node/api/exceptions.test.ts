@@ -9,14 +9,10 @@ import { connectWebSocket } from "#test/support/web-socket.ts";
 import { data, message } from "#test/unit/wire/grpc/support/frames.ts";
 import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
 import { serve } from "#test/unit/wire/grpc/support/serving.ts";
-import {
-  encodePutRequest,
-  encodeWatchRequest,
-  newPutRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { PutRequestSchema, WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { servePeers } from "../peer/support/handler.ts";
 import { openProxy } from "../proxy/support.ts";
 import { serveApi } from "./v2/support/serve.ts";
@@ -63,9 +59,9 @@ test.each(FAILURES)("a v3 method that %s fails with Internal", async (_how, fail
   });
   node.propose = fail;
   const client = await RawClient.connect(port);
-  client.send(encodeGrpcCalls(1, "KV/Put", encodePutRequest(newPutRequest({ key: bytes("a") }))));
+  client.send(encodeGrpcCalls(1, "KV/Put", encodeMessage(PutRequestSchema, { key: bytes("a") })));
   expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": "13", "grpc-message": INTERNAL });
-  expect(logged.join()).toContain(`"request":"${PUT.path}"`);
+  expect(logged.join()).toContain(`"request":"${getMethodPath(PUT)}"`);
 });
 
 test.each([
@@ -98,8 +94,8 @@ test.each([
   const { api, node } = openApi();
   const cancel = vi.spyOn(node.watches, "cancel");
   const client = await RawClient.connect((await serve({ methods: api.methods })).port);
-  const watch = newWatchRequest({ createRequest: newWatchCreateRequest({ key: bytes("a") }) });
-  client.send(encodeGrpcCalls(1, "Watch/Watch", encodeWatchRequest(watch)), frame);
+  const requestUnion = { case: "createRequest", value: { key: bytes("a") } } as const;
+  client.send(encodeGrpcCalls(1, "Watch/Watch", encodeMessage(WatchRequestSchema, { requestUnion })), frame);
   expect(await client.waitForTrailers(1)).toMatchObject({ "grpc-status": String(code) });
   expect(cancel).toHaveBeenCalledOnce();
 });

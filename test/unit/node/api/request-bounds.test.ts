@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { request } from "node:http";
+import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { parseMediaType } from "#node/api/http/go-query.ts";
@@ -9,28 +10,24 @@ import { parsePeerUrls } from "#node/api/peer-urls.ts";
 import { mergeRole, ROOT_ROLE } from "#node/api/v2/auth/permissions.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
 import type { Method } from "#wire/grpc/service.ts";
-import {
-  newCompare,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
-  type RequestOp,
-} from "#wire/proto/gen/rpc.ts";
+import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { serveApi } from "./v2/support/serve.ts";
 import { serveGateway } from "./v3/gateway/support/serve.ts";
-import { callUnary, describeRejection, waitTurns } from "./v3/support/calls.ts";
-import { PUT, TXN } from "./v3/support/methods.ts";
-import { bytes, getValue, openApi } from "./v3/support/open.ts";
+import { callUnary, describeRejection, TestCall, waitTurns } from "./v3/support/calls.ts";
+import { MEMBER_ADD, MEMBER_UPDATE, PUT, RESIGN, TXN } from "./v3/support/methods.ts";
+import { bytes, getValue, type Op, openApi } from "./v3/support/open.ts";
 
 const DIGITS = "9".repeat(100_000);
 const times = <T>(length: number, item: T): T[] => Array.from({ length }, () => item);
 
 test.each([
   ["a long number", "kv/range", `{"limit":${DIGITS}}`, "characters in numeric literal"],
-  ["a long quoted number", "kv/range", `{"limit":"${DIGITS}"}`, "characters in numeric literal"],
+  ["a long quoted number", "kv/range", `{"limit":"${DIGITS}"}`, "must be a 64-bit decimal integer"],
   ["a long number in a stream", "lease/keepalive", `{"ID":${DIGITS}}`, "characters in numeric literal"],
-  ["a long enum name", "kv/range", `{"sort_order":"${DIGITS}"}`, "unknown value"],
+  ["a long enum name", "kv/range", `{"sort_order":"${DIGITS}"}`, "cannot decode enum"],
+  ["a long field name", "kv/range", `{"${DIGITS}":1}`, "bytes in a name"],
   ["too many values", "kv/txn", JSON.stringify({ success: times(70_000, {}) }), "max of 65536 values"],
   [
     "too many peer URLs",
@@ -98,27 +95,41 @@ test("the gateway yields to the event loop between the many requests of one body
   expect(countAtNextTurn).toBeLessThan(1000);
 });
 
-const READ = newRequestOp({ requestRange: newRangeRequest({ key: bytes("a") }) });
-const nest = (success: RequestOp[]): RequestOp => newRequestOp({ requestTxn: newTxnRequest({ success }) });
+const READ: Op = { request: { case: "requestRange", value: { key: bytes("a") } } };
+const nest = (success: Op[]): Op => ({ request: { case: "requestTxn", value: { success } } });
 
 test("the operations of nested transactions are limited in total", async () => {
   const { api } = openApi();
-  const cube = (side: number) =>
-    newTxnRequest({ success: times(side, nest(times(side, nest(times(side, READ))))) });
+  const cube = (side: number) => ({ success: times(side, nest(times(side, nest(times(side, READ))))) });
   expect((await callUnary(api, TXN, cube(20))).succeeded).toBe(true);
   expect(await describeRejection(callUnary(api, TXN, cube(26)))).toContain("too many operations");
 });
 
+test.each([
+  ["conditions", TXN, "0a00", 128 * 128, RPC_ERRORS.tooManyOps],
+  ["operations with a request", TXN, "12020a00", 128 * 128, RPC_ERRORS.tooManyOps],
+  ["operations that repeat their request", TXN, "12040a001200", 64 * 128, RPC_ERRORS.tooManyOps],
+  ["repetitions of a nested message", RESIGN, "0a00", 1024, RPC_ERRORS.requestTooLarge],
+  ["peer URLs of a new member", MEMBER_ADD, "0a00", 64, RPC_ERRORS.memberBadUrls],
+  ["peer URLs of an existing member", MEMBER_UPDATE, "1200", 64, RPC_ERRORS.memberBadUrls],
+])("too many %s are rejected before they are decoded", (_title, rpc, field, countMax, error) => {
+  const method = openApi().api.methods.get(getMethodPath(rpc));
+  if (method?.type !== "unary") throw new Error("it is not unary");
+  // The last byte is malformed, so a request fails differently if it is read to its end.
+  const send = (count: number) => () =>
+    method.handle(Buffer.from(`${field.repeat(count)}ff`, "hex"), new TestCall());
+  expect(send(countMax)).toThrow("error unmarshalling request");
+  expect(send(countMax + 1)).toThrow(error);
+});
+
 test("a transaction that would read more than 64 MiB is rejected before it writes", async () => {
   const { api } = openApi();
-  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: new Uint8Array(2 ** 20) }));
-  const write = newRequestOp({ requestPut: newPutRequest({ key: bytes("b"), value: bytes("written") }) });
+  await callUnary(api, PUT, { key: bytes("a"), value: new Uint8Array(2 ** 20) });
+  const write: Op = { request: { case: "requestPut", value: { key: bytes("b"), value: bytes("written") } } };
   for (const success of [times(70, READ), [nest(times(70, READ)), write]])
-    expect(await describeRejection(callUnary(api, TXN, newTxnRequest({ success })))).toContain(
-      "needs more than 64 MiB",
-    );
+    expect(await describeRejection(callUnary(api, TXN, { success }))).toContain("needs more than 64 MiB");
   expect(await getValue(api, "b")).toBeUndefined();
-  expect((await callUnary(api, TXN, newTxnRequest({ success: [READ] }))).responses).toHaveLength(1);
+  expect((await callUnary(api, TXN, { success: [READ] })).responses).toHaveLength(1);
 });
 
 /** Returns the lowest CPU time of several runs. Unlike elapsed time, it does not include waiting for a core. */
@@ -149,10 +160,10 @@ test.each([
 
 test("conditions that cover the same keys thousands of times are rejected", async () => {
   const { api, node } = openApi();
-  for (let at = 0; at < 100; at++) node.machine.kv.put(newPutRequest({ key: bytes(`k${at}`) }));
-  const compare = times(50, newCompare({ key: bytes("k"), rangeEnd: bytes("l") }));
-  const nested = newRequestOp({ requestTxn: newTxnRequest({ compare }) });
-  const send = (count: number) => callUnary(api, TXN, newTxnRequest({ success: times(count, nested) }));
+  for (let at = 0; at < 100; at++) node.machine.kv.put(create(PutRequestSchema, { key: bytes(`k${at}`) }));
+  const compare = times(50, { key: bytes("k"), rangeEnd: bytes("l") });
+  const nested: Op = { request: { case: "requestTxn", value: { compare } } };
+  const send = (count: number) => callUnary(api, TXN, { success: times(count, nested) });
   expect(await send(20)).toMatchObject({ succeeded: true });
   await expect(send(21)).rejects.toThrow("cover too many keys");
 });

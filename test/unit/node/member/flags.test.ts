@@ -1,10 +1,11 @@
 /** The flags for a member's storage and background tasks, whose effects a client does not see at once. */
+import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
 import { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
 import { FileWal } from "#etcd/wal/file-wal.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { CompactionRequestSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { failIfBootstrapped, joinCluster, Lab, newCluster, write } from "./running.ts";
 
 const NO_FSYNC = "--unsafe-no-fsync";
@@ -25,7 +26,8 @@ async function start(...flags: string[]) {
   return { node, restart: (flag: string) => lab.start(slot, failIfBootstrapped, [NO_FSYNC, flag]) };
 }
 
-const put = ({ v3 }: RunningNode) => v3.node.propose("put", newPutRequest({ key: Buffer.from("k") }));
+const put = ({ v3 }: RunningNode) =>
+  v3.node.propose("put", create(PutRequestSchema, { key: Buffer.from("k") }));
 
 /** Adds a member whose revision 2 differs from the leader's. It is a learner, so that the leader never changes. */
 async function addCorruptLearner(leader: RunningNode) {
@@ -72,7 +74,7 @@ test("diverged data raises an alarm after a compaction with CompactHashCheck", a
   const { node } = await start("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=50ms");
   await addCorruptLearner(node);
   await put(node);
-  await node.v3.node.propose("compaction", { revision: 3, physical: true });
+  await node.v3.node.propose("compaction", create(CompactionRequestSchema, { revision: 3n, physical: true }));
   await expect.poll(() => node.v2.alarms).toEqual(["CORRUPT"]);
 });
 

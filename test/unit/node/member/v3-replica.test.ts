@@ -2,6 +2,7 @@
  * v3 requests through complete replicas: every member applies them once and identically, and the member that received
  * them responds.
  */
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { readMembers } from "#etcd/cluster/member-buckets.ts";
 import { createAddedMember } from "#etcd/members/founding.ts";
@@ -12,19 +13,19 @@ import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
-import { newDeleteRangeRequest, newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { DeleteRangeRequestSchema, PutRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
+import type { V3Kind, V3RequestInits, V3Requests } from "#wire/proto/v3-requests.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>
-  newPutRequest({ key: encodeLatin1(key), value: encodeLatin1(value), lease });
+  create(PutRequestSchema, { key: encodeLatin1(key), value: encodeLatin1(value), lease });
 
 function propose<K extends V3Kind>(
   group: Group,
   node: Node,
   kind: K,
-  request: V3Requests[K],
+  request: V3RequestInits[K],
 ): RequestOutcome | undefined {
   const ticket = node.replica.requests.proposeV3(kind, request);
   group.settle();
@@ -32,10 +33,10 @@ function propose<K extends V3Kind>(
 }
 
 function getValue({ replica }: Node, key: string): string | undefined {
-  const { kvs } = replica.v3.kv.range(newRangeRequest({ key: encodeLatin1(key) }));
+  const { kvs } = replica.v3.kv.range(create(RangeRequestSchema, { key: encodeLatin1(key) }));
   const [kv] = kvs;
   if (kv === undefined) return undefined;
-  return Buffer.from("encoded" in kv ? kv.encoded : kv.value).toString("latin1");
+  return Buffer.from(kv).toString("latin1");
 }
 
 function expectEqual(group: Group): void {
@@ -65,7 +66,7 @@ test("a put is answered by the member that received it, and applied by all", () 
   if (follower === undefined) throw new Error("no follower");
   for (const [at, node] of [leader, follower].entries()) {
     const outcome = propose(group, node, "put", put(`k${at}`, "v"));
-    expect(outcome).toMatchObject({ type: "responded", response: { header: { revision: at + 2 } } });
+    expect(outcome).toMatchObject({ type: "responded", response: { header: { revision: BigInt(at + 2) } } });
   }
   group.tick();
   for (const node of group.nodes.values()) expect(getValue(node, "k1")).toContain("v");
@@ -134,7 +135,7 @@ test("a member that lags gets leases and keys with the snapshot", () => {
   const [slow] = group.followers;
   if (slow === undefined) throw new Error("no follower");
   slow.isUp = false;
-  propose(group, leader, "leaseGrant", { id: 7n, ttl: 60 });
+  propose(group, leader, "leaseGrant", { ID: 7n, TTL: 60n });
   for (let at = 0; at < 40; at += 1) propose(group, leader, "put", put(`k${at}`, "v", 7n));
   slow.isUp = true;
   group.tick(5);
@@ -143,7 +144,7 @@ test("a member that lags gets leases and keys with the snapshot", () => {
   expect(slow.replica.v3.lessor.listKeys(7n)).toHaveLength(40);
   // The snapshot survives a restart, and later entries are applied on top of it.
   slow.restart();
-  propose(group, leader, "deleteRange", newDeleteRangeRequest({ key: encodeLatin1("k7") }));
+  propose(group, leader, "deleteRange", create(DeleteRangeRequestSchema, { key: encodeLatin1("k7") }));
   group.tick(5);
   expectEqual(group);
 });
@@ -169,7 +170,7 @@ test("snapshots for peers have their database's index, and are dropped when no l
 test("a lease expires by the leader's clock, and its keys are deleted on all members", () => {
   const group = new Group();
   const leader = group.runUntilReady();
-  propose(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  propose(group, leader, "leaseGrant", { ID: 7n, TTL: 3n });
   propose(group, leader, "put", put("k", "v", 7n));
   group.tick(25);
   expect(getValue(leader, "k")).toContain("v");
@@ -184,7 +185,7 @@ test("a lease expires by the leader's clock, and its keys are deleted on all mem
 test("a new leader restarts each lease's TTL, and the old leader stops being the primary lessor", () => {
   const group = new Group();
   const leader = group.runUntilReady();
-  propose(group, leader, "leaseGrant", { id: 7n, ttl: 3 });
+  propose(group, leader, "leaseGrant", { ID: 7n, TTL: 3n });
   group.tick(20);
   const [next] = group.followers;
   if (next === undefined) throw new Error("no follower");
@@ -209,7 +210,7 @@ test("a member that exceeds its quota raises the NOSPACE alarm before it returns
   expect(refused).toBeGreaterThan(5);
   expect(outcomes[refused]).toEqual({ type: "rejected", error: RPC_ERRORS.noSpace });
   for (const { replica } of group.nodes.values())
-    expect(replica.v3.alarms.get(0)).toEqual([{ memberId: leader.id, alarm: 1 }]);
+    expect(replica.v3.alarms.get(0)).toMatchObject([{ memberID: leader.id, alarm: 1 }]);
   // The put that exceeded the quota was applied. The alarm blocks all later ones.
   expect(getValue(leader, `k${refused}`)).toBeDefined();
   expect(getValue(leader, `k${refused + 1}`)).toBeUndefined();
@@ -221,9 +222,9 @@ test("a compaction is reported with the previous compact revision", () => {
   const group = new Group({ size: 1 });
   const leader = group.runUntilReady();
   for (let at = 0; at < 9; at += 1) propose(group, leader, "put", put("k", `v${at}`));
-  propose(group, leader, "compaction", { revision: 3, physical: false });
-  propose(group, leader, "compaction", { revision: 5, physical: false });
-  expect(propose(group, leader, "compaction", { revision: 5, physical: false })).toMatchObject({
+  propose(group, leader, "compaction", { revision: 3n, physical: false });
+  propose(group, leader, "compaction", { revision: 5n, physical: false });
+  expect(propose(group, leader, "compaction", { revision: 5n, physical: false })).toMatchObject({
     type: "rejected",
   });
   expect(leader.listEffects("compact").map(({ revision, before }) => [before, revision])).toEqual([
@@ -281,7 +282,7 @@ test("the members bucket follows attribute changes, URL updates and promotions",
     expect(storedMembers(leader)).toEqual(new Set(leader.replica.cluster.members));
   }
   propose(group, leader, "clusterMemberAttrSet", {
-    memberId: id,
+    memberID: id,
     memberAttributes: { name: "m4", clientUrls: ["http://m4:2379"] },
   });
   expect(Buffer.from(leader.replica.v3.backend.get("members", id.toString(16)) ?? []).toString()).toBe(
@@ -323,7 +324,7 @@ test.each(["its log", "its snapshot", "the leader's snapshot"])(
 test("3.5's v3 cluster requests update member attributes, downgrade info and the cluster version", () => {
   const group = new Group();
   const leader = group.runUntilReady();
-  const named = { memberId: leader.id, memberAttributes: { name: "other", clientUrls: ["http://o:1"] } };
+  const named = { memberID: leader.id, memberAttributes: { name: "other", clientUrls: ["http://o:1"] } };
   expect(propose(group, leader, "clusterMemberAttrSet", named)).toMatchObject({ type: "responded" });
   propose(group, leader, "downgradeInfoSet", { enabled: true, ver: "3.4.0" });
   group.tick();

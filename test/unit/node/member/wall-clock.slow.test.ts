@@ -2,12 +2,13 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JwtTokens } from "#etcd/state/auth/jwt-tokens.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { LeaseGrantRequestSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Lab, newCluster, read, waitUntil } from "./running.ts";
 
@@ -41,7 +42,7 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
   });
 
   /** Writes a v2 key, and returns a token of the same name and lifetime. */
-  const create = async (name: string): Promise<string> => {
+  const write = async (name: string): Promise<string> => {
     await fetch(`${url}/v2/keys/${name}?value=v&ttl=${TTL_SECONDS}`, { method: "PUT" });
     return tokens.sign(name, 1);
   };
@@ -55,11 +56,14 @@ test("a clock jump expires v2 keys and JWTs only if it persists, and never lease
     expect(await tokens.resolveToken(token)).toMatchObject({ username: name });
   };
 
-  await node.v3.node.propose("leaseGrant", { id: 1n, ttl: TTL_SECONDS });
-  await node.v3.node.propose("put", newPutRequest({ key: Uint8Array.of(1), lease: 1n }));
-  const token = await create("before");
+  await node.v3.node.propose(
+    "leaseGrant",
+    create(LeaseGrantRequestSchema, { ID: 1n, TTL: BigInt(TTL_SECONDS) }),
+  );
+  await node.v3.node.propose("put", create(PutRequestSchema, { key: Uint8Array.of(1), lease: 1n }));
+  const token = await write("before");
   clock.jump = -TEN_DAYS_MS;
-  await expectAliveAfterJump(0, "behind", await create("behind"));
+  await expectAliveAfterJump(0, "behind", await write("behind"));
   await expectAliveAfterJump(TEN_DAYS_MS, "before", token);
 
   clock.skipped += 61_000;

@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { createAddedMember } from "#etcd/members/founding.ts";
 import { encodeMemberContext } from "#etcd/members/member-json.ts";
 import { copyBackend } from "#test/support/v3-state.ts";
-import { newLeaseGrantRequest } from "#wire/proto/gen/rpc.ts";
 import { Group } from "../member/group.ts";
 
 test.for([
@@ -12,10 +11,10 @@ test.for([
 ] as const)("without the persist flag, version %s persists a lease checkpoint: %s", ([version, isStored]) => {
   const group = new Group({ size: 1, options: { version } });
   const { requests, v3 } = group.runUntilReady().replica;
-  requests.proposeV3("leaseGrant", newLeaseGrantRequest({ id: 1n, ttl: 900 }));
+  requests.proposeV3("leaseGrant", { ID: 1n, TTL: 900n });
   group.settle();
   const before = String(v3.backend.entries("lease"));
-  requests.proposeV3("leaseCheckpoint", { checkpoints: [{ id: 1n, remainingTtl: 600 }] });
+  requests.proposeV3("leaseCheckpoint", { checkpoints: [{ ID: 1n, remainingTTL: 600n }] });
   group.settle();
   expect(String(v3.backend.entries("lease")) !== before).toBe(isStored);
 });

@@ -8,7 +8,8 @@ import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
 import { CTL_ROOT } from "#tools/ctl/commands.ts";
 import { findCommand, runCtl } from "#tools/ctl/ctl.ts";
 import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { Lease } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /**
@@ -59,7 +60,7 @@ test("ctl escapes the control characters in a server's error", async () => {
 });
 
 test("ctl's lease keep-alive tries again when its auth token is rejected", async () => {
-  const renewed = Lease.LeaseKeepAlive.encodeResponse({ header: undefined, id: 1n, ttl: 60 });
+  const renewed = encodeMessage(LeaseKeepAliveResponseSchema, { ID: 1n, TTL: 60n });
   expect(await ctl("lease keep-alive --once 1", [RPC_ERRORS.invalidAuthToken, renewed])).toEqual([
     0,
     "lease 0000000000000001 keepalived with TTL(60)\n",

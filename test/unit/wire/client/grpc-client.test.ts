@@ -3,21 +3,18 @@
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { MethodOptions_IdempotencyLevel, StringValueSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import type { ClientMethod } from "#wire/client/grpc-client-stream.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { AuthenticateResponseSchema, KV } from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 
-const ECHO: ClientMethod<string, string> = {
-  path: "/test/Echo",
-  type: "unary",
-  encodeRequest: utf8Encode,
-  decodeResponse: utf8Decode,
-  isRepeatable: false,
-};
-const BIDI = { ...ECHO, type: "bidi_stream" } as const;
+/** A unary method that is not repeatable. */
+const ECHO = { ...KV.method.put, name: "Echo", input: StringValueSchema, output: StringValueSchema };
+const BIDI = { ...ECHO, methodKind: "bidi_streaming" } as const;
 const HEAD = { ":status": 200, "content-type": "application/grpc" };
 
 /** @param turn The number of earlier calls to this server. */
@@ -47,7 +44,7 @@ const connectToHandler = async (
 ): Promise<GrpcClient> => connect([await serve(handler)], options);
 
 const call = async (client: GrpcClient, timeoutMs = 30_000): Promise<string> =>
-  client.call(ECHO, "hi", { timeoutMs });
+  (await client.call(ECHO, { value: "hi" }, { timeoutMs })).value;
 
 function reply(stream: ServerHttp2Stream, body: Buffer, status = 0): void {
   stream.respond(HEAD, { waitForTrailers: true });
@@ -55,9 +52,14 @@ function reply(stream: ServerHttp2Stream, body: Buffer, status = 0): void {
   stream.resume().end(body);
 }
 
-function framed(text: string): Buffer {
-  return Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)]);
+function frame(message: Uint8Array): Buffer {
+  const prefix = Buffer.alloc(5);
+  prefix.writeUInt32BE(message.length, 1);
+  return Buffer.concat([prefix, message]);
 }
+
+const framed = (value: string): Buffer => frame(encodeMessage(StringValueSchema, { value }));
+const framedToken = (token: string): Buffer => frame(encodeMessage(AuthenticateResponseSchema, { token }));
 
 test("the gRPC client leaves a learner for another endpoint, even with a call that is not repeatable", async () => {
   const message = "etcdserver: rpc not supported for learner";
@@ -145,9 +147,9 @@ test("closing the gRPC client cancels its open and pending streams", async () =>
     stream.on("data", (bytes: Buffer) => stream.write(bytes));
   });
   const open = await client.stream(BIDI);
-  open.write("hello");
+  open.write({ value: "hello" });
   const answers = open[Symbol.asyncIterator]();
-  expect(await answers.next()).toEqual({ done: false, value: "hello" });
+  expect(await answers.next()).toMatchObject({ done: false, value: { value: "hello" } });
   const next = answers.next();
   const late = client.stream(BIDI);
   client.close();
@@ -169,15 +171,14 @@ test("each bidirectional stream gets a new token", async () => {
     (stream, turn, headers) => {
       stream.respond(HEAD, { waitForTrailers: true });
       stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
-      if (headers[":path"] === ECHO.path) tokens.push(headers["token"]);
-      // An AuthenticateResponse with a token of two letters.
-      else stream.end(framed(`\x12\x02t${turn}`));
+      if (headers[":path"] === getMethodPath(ECHO)) tokens.push(headers["token"]);
+      else stream.end(framedToken(`t${turn}`));
     },
     { user: { name: "root", password: "secret" } },
   );
   await client.logIn({});
   for (let i = 0; i < 2; i++) {
-    (await client.stream(BIDI)).write("hello");
+    (await client.stream(BIDI)).write({ value: "hello" });
     await expect.poll(() => tokens.length).toBe(i + 1);
   }
   expect(tokens).toEqual(["t1", "t3"]);
@@ -188,7 +189,8 @@ test("only a repeatable call is retried after a lost connection", async () => {
     turn < 2 ? stream.session?.destroy() : reply(stream, framed("ok")),
   );
   await expect(call(client)).rejects.toMatchObject({ code: 14 });
-  expect(await client.call({ ...ECHO, isRepeatable: true }, "hi", {})).toBe("ok");
+  const repeatable = { ...ECHO, idempotency: MethodOptions_IdempotencyLevel.IDEMPOTENT };
+  expect((await client.call(repeatable, { value: "hi" }, {})).value).toBe("ok");
 });
 
 test("a call waits for an endpoint, unless its attempts are limited or its signal aborts", async () => {
@@ -197,7 +199,7 @@ test("a call waits for an endpoint, unless its attempts are limited or its signa
   const client = connect(endpoints);
   const waiting = call(client);
   await expect(call(connect(endpoints, { attemptsMax: 2 }))).rejects.toThrow("ECONNREFUSED");
-  await expect(client.call(ECHO, "hi", { signal: AbortSignal.timeout(1) })).rejects.toThrow(
+  await expect(client.call(ECHO, { value: "hi" }, { signal: AbortSignal.timeout(1) })).rejects.toThrow(
     "context canceled",
   );
   await serve((stream) => reply(stream, framed("up")), port);
@@ -219,11 +221,11 @@ test("an open stream survives GOAWAY", async () => {
   const client = await connectToHandler(echo);
   const stream = await client.stream(BIDI);
   const responses = stream[Symbol.asyncIterator]();
-  stream.write("before");
+  stream.write({ value: "before" });
   await responses.next();
   expect(await call(client)).toBe("hi");
-  stream.write("after");
-  expect(await responses.next()).toMatchObject({ value: "after" });
+  stream.write({ value: "after" });
+  expect(await responses.next()).toMatchObject({ value: { value: "after" } });
   client.close();
   await expect(responses.next()).rejects.toThrow("context canceled");
 });
@@ -233,8 +235,8 @@ test("an expired token is replaced once per call", async () => {
   const expired = { ...HEAD, "grpc-status": 16, "grpc-message": "etcdserver: invalid auth token" };
   const handler: Handler = (stream, turn, headers) => {
     tokens.push(headers["token"]);
-    if (headers[":path"] === ECHO.path) stream.respond(expired, { endStream: true });
-    else reply(stream, framed(`\x12\x02t${turn}`));
+    if (headers[":path"] === getMethodPath(ECHO)) stream.respond(expired, { endStream: true });
+    else reply(stream, framedToken(`t${turn}`));
   };
   const client = await connectToHandler(handler, { user: { name: "root", password: "secret" } });
   await client.logIn({});
@@ -244,16 +246,17 @@ test("an expired token is replaced once per call", async () => {
 
 test("messages over the limits fail the call", async () => {
   const client = await connectToHandler((stream) => reply(stream, framed("hello")), {
-    sendBytesMax: 2,
-    receiveBytesMax: 4,
+    sendBytesMax: 4,
+    receiveBytesMax: 6,
   });
-  await expect(client.call(ECHO, "hi!", {})).rejects.toThrow("send message larger than max (3 vs. 2)");
-  await expect(call(client)).rejects.toThrow("received message larger than max (5 vs. 4)");
+  await expect(client.call(ECHO, { value: "hi!" }, {})).rejects.toThrow(
+    "send message larger than max (5 vs. 4)",
+  );
+  await expect(call(client)).rejects.toThrow("received message larger than max (7 vs. 6)");
 });
 
 test("an unread stream holds up only itself, and its error follows its messages", async () => {
-  const message = Buffer.alloc(65_536);
-  message.writeUInt32BE(message.length - 5, 1);
+  const message = framed("x".repeat(65_536));
   let isSent = false;
   const client = await connectToHandler((stream, turn) => {
     if (turn > 0) return reply(stream, framed("ok"));

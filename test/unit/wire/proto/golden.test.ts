@@ -1,10 +1,12 @@
 /** Log entries and database records of etcd 3.5.16 survive decoding and encoding unchanged. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeRole, decodeUser, encodeRole, encodeUser } from "#wire/proto/gen/auth.ts";
-import { decodeKeyValue, encodeKeyValue } from "#wire/proto/gen/kv.ts";
-import { encodeInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { RoleSchema, UserSchema } from "#wire/proto/gen/auth_pb.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 
@@ -13,12 +15,12 @@ const again: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
     const payload = decodePayload(bytes);
     if (payload.type === "empty") return new Uint8Array(0);
     return payload.type === "v3"
-      ? encodeInternalRaftRequest(payload.request)
+      ? encodeMessage(InternalRaftRequestSchema, payload.request)
       : encodeRequest(payload.request);
   },
-  "mvccpb.KeyValue": (bytes) => encodeKeyValue(decodeKeyValue(bytes)),
-  "authpb.User": (bytes) => encodeUser(decodeUser(bytes)),
-  "authpb.Role": (bytes) => encodeRole(decodeRole(bytes)),
+  "mvccpb.KeyValue": (bytes) => encodeMessage(KeyValueSchema, decodeMessage(KeyValueSchema, bytes)),
+  "authpb.User": (bytes) => encodeMessage(UserSchema, decodeMessage(UserSchema, bytes)),
+  "authpb.Role": (bytes) => encodeMessage(RoleSchema, decodeMessage(RoleSchema, bytes)),
 };
 
 const lines = readFileSync(join(import.meta.dirname, "golden/etcd-3.5.16.txt"), "utf8")

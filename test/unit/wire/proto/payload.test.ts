@@ -1,12 +1,9 @@
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { RefusedError } from "#lib/errors.ts";
-import {
-  encodeInternalRaftRequest,
-  newInternalRaftRequest,
-  newRequestHeader,
-} from "#wire/proto/gen/raft-internal.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { decodePayload } from "#wire/proto/payload.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { Writer } from "#wire/proto/wire.ts";
@@ -36,9 +33,9 @@ test("a v2 request decodes the same bare and inside an InternalRaftRequest", () 
 test("a v3 payload decodes with its request ID and operation name", () => {
   // etcdctl put a b, as etcd 3.4.23 logs it: put{key a, value b}, header{ID}
   const put = bytes("22060a0161120162 a2060b 08c2f881e6c7bfe8bed401");
-  const given = newInternalRaftRequest({
-    header: newRequestHeader({ id: 15_311_572_413_926_374_466n }),
-    put: newPutRequest({ key: bytes("61"), value: bytes("62") }),
+  const given = create(InternalRaftRequestSchema, {
+    header: { ID: 15_311_572_413_926_374_466n },
+    put: { key: bytes("61"), value: bytes("62") },
   });
   expect(decodePayload(put)).toEqual({
     type: "v3",
@@ -46,7 +43,7 @@ test("a v3 payload decodes with its request ID and operation name", () => {
     name: "put",
     request: given,
   });
-  expect(Buffer.from(encodeInternalRaftRequest(given))).toEqual(Buffer.from(put));
+  expect(Buffer.from(encodeMessage(InternalRaftRequestSchema, given))).toEqual(Buffer.from(put));
   expect(decodePayload(bytes("c23e00"))).toMatchObject({
     id: 0n,
     name: "auth_enable",

@@ -32,6 +32,17 @@ describe("the v2 request codec", () => {
     expect(decodeRequest(bytes("120453594e43 a20602abcd"))).toEqual(request({ method: "SYNC" }));
   });
 
+  test("replaces invalid UTF-8, and keeps a byte order mark", () => {
+    const { path, val, prevValue } = decodeRequest(bytes("1203505554 1a02ff61 2203e28261 3203efbbbf"));
+    expect([path, val, prevValue]).toEqual(["\ufffda", "\ufffda", "\ufeff"]);
+  });
+
+  test("wraps times to 64 bits, and clamps indexes to the safe integers", () => {
+    const late = request({ method: "PUT", expiration: 2n ** 63n, time: 2n ** 64n + 1n });
+    expect(decodeRequest(encodeRequest(late))).toMatchObject({ expiration: -(2n ** 63n), time: 1n });
+    expect(decodeRequest(bytes("1203505554 38ffffffffffffffffff01")).prevIndex).toBe(Number.MAX_SAFE_INTEGER);
+  });
+
   test("rejects an unknown or missing method", () => {
     expect(() => decodeRequest(bytes("1204464c4950"))).toThrow('unknown method "FLIP"');
     expect(() => decodeRequest(bytes(""))).toThrow(RefusedError);

@@ -1,20 +1,21 @@
+import type { DescMethod } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { METHODS } from "#test/support/api-methods.ts";
-import type { RpcMethodInfo } from "#wire/proto/rpc-method.ts";
+import { isRepeatable } from "#wire/proto/rpc-method.ts";
 
-const names = (matches: (method: RpcMethodInfo) => boolean): string =>
+const names = (matches: (method: DescMethod) => boolean): string =>
   METHODS.filter(matches)
-    .map(({ path }) => path.split("/")[2])
+    .map(({ name }) => name)
     .join(" ");
 
 test("only reads, keep-alives and sign-ins may be retried", () => {
-  expect(names((method) => method.isRepeatable)).toBe(
+  expect(names(isRepeatable)).toBe(
     "Range RangeStream Watch LeaseKeepAlive LeaseTimeToLive LeaseLeases MemberList Status Hash HashKV Snapshot " +
       "AuthStatus Authenticate UserGet UserList RoleGet RoleList Leader Observe",
   );
 });
 
 test("streaming methods are marked as server or bidirectional streams", () => {
-  expect(names(({ type }) => type === "server_stream")).toBe("RangeStream Snapshot Observe");
-  expect(names(({ type }) => type === "bidi_stream")).toBe("Watch LeaseKeepAlive");
+  expect(names(({ methodKind }) => methodKind === "server_streaming")).toBe("RangeStream Snapshot Observe");
+  expect(names(({ methodKind }) => methodKind === "bidi_streaming")).toBe("Watch LeaseKeepAlive");
 });

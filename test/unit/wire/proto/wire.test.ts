@@ -54,7 +54,6 @@ describe("protobuf varints", () => {
         expect(writer.length).toBe(1 + getVarintSize64(value));
         const written = writer.finish();
         expect(first(written).uint64()).toBe(value);
-        expect(first(written).int64()).toBe(BigInt.asIntN(64, value));
         expect(first(written).bool()).toBe(value !== 0n);
       }),
     );
@@ -69,20 +68,20 @@ describe("protobuf varints", () => {
 describe("length-delimited protobuf fields", () => {
   test("start with their length", () => {
     const writer = new Writer();
-    writer.string(1, "testing");
+    writer.bytes(1, Buffer.from("testing"));
     writer.bytes(2, bytes("00ff"));
-    writer.string(3, "");
+    writer.bytes(3, bytes(""));
     expect(hex(writer.finish())).toBe(plain("0a0774657374696e67 120200ff 1a00"));
   });
 
-  test("round-trip any Unicode text", () => {
+  test("round-trip any bytes", () => {
     fc.assert(
-      fc.property(fc.string({ unit: "grapheme", maxLength: 400 }), fc.nat(200), (text, field) => {
+      fc.property(fc.uint8Array({ maxLength: 400, size: "max" }), fc.nat(200), (value, field) => {
         const writer = new Writer(1);
-        writer.string(field + 1, text);
+        writer.bytes(field + 1, value);
         writer.uint(1, 7);
         const reader = first(writer.finish());
-        expect(reader.string()).toBe(text);
+        expect(reader.bytes()).toEqual(value);
         expect(reader.next()).toBe(true);
         expect(reader.uint()).toBe(7);
       }),
@@ -137,7 +136,7 @@ describe("the protobuf reader rejects", () => {
     expect(() => first("0a00").uint()).toThrow("field 1 is not a number");
     expect(() => first("0a00").bool()).toThrow("field 1 is not a number");
     expect(() => first("0800").bytes()).toThrow("field 1 is not bytes");
-    expect(() => first("0900").string()).toThrow("field 1 is not bytes");
+    expect(() => first("0900").bytes()).toThrow("field 1 is not bytes");
   });
 
   test("a field that extends past the reader's range", () => {

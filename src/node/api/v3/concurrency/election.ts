@@ -3,21 +3,17 @@
  * `client/v3/concurrency/election.go`.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   type CampaignRequest,
-  type CampaignResponse,
   Election,
   type LeaderKey,
-} from "#wire/proto/gen/election.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import {
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRequestOp,
-  type ResponseHeader,
-} from "#wire/proto/gen/rpc.ts";
+  LeaderKeySchema,
+} from "#wire/proto/gen/election_pb.ts";
+import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { type ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";
@@ -29,38 +25,39 @@ import {
   buildIfCreatedAtTxn,
   buildOldestKeyRequest,
   getEnqueuedRevision,
+  getFirstKeyValue,
   isCancellation,
   type LockQueue,
-  toDecodedKeyValue,
+  type Op,
 } from "./lock-queue.ts";
 import { observeLeader } from "./observe-leader.ts";
 
 export function addElectionService(table: MethodTable, queue: LockQueue, context: V3Context): void {
-  table.unary(Election.Campaign, (request, call) =>
+  table.unary(Election.method.campaign, (request, call) =>
     holdRequest(request, call, (held) =>
       queue.withLease(held.lease, call, (lease) => campaign(queue, { ...held, lease }, call)),
     ),
   );
 
-  table.unary(Election.Proclaim, ({ leader, value }, call) => {
+  table.unary(Election.method.proclaim, ({ leader, value }, call) => {
     if (leader === undefined) throw RPC_ERRORS.leaderFieldMissing;
     return queue.withLease(leader.lease, call, async (lease) => ({
       header: await proclaim(queue, { ...leader, lease }, value, call),
     }));
   });
 
-  table.unary(Election.Leader, async ({ name }, call) => {
+  table.unary(Election.method.leader, async ({ name }, call) => {
     const { header, found } = await queue.findFirst(buildOldestKeyRequest(toKeyPrefix(name)), call);
     if (found === undefined) throw RPC_ERRORS.electionNoLeader;
     return { header, kv: found };
   });
 
-  table.unary(Election.Resign, async ({ leader }, call) => {
+  table.unary(Election.method.resign, async ({ leader }, call) => {
     if (leader === undefined) throw RPC_ERRORS.leaderFieldMissing;
     return { header: await resign(queue, leader, call) };
   });
 
-  table.serverStream(Election.Observe, (request, stream) => {
+  table.serverStream(Election.method.observe, (request, stream) => {
     void holdRequest(request, stream.call, ({ name }) =>
       servePaced(context, stream, (writer) => observeLeader(context, queue, toKeyPrefix(name), writer)),
     );
@@ -71,16 +68,16 @@ async function campaign(
   queue: LockQueue,
   { name, lease, value }: CampaignRequest,
   call: ServerCall,
-): Promise<CampaignResponse> {
+): Promise<{ header: ResponseHeader; leader: LeaderKey }> {
   const prefix = toKeyPrefix(name);
   const key = encodeLatin1(`${prefix}${lease.toString(16)}`);
   const { header, rev, hasOtherValue } = await enqueue(queue, key, value, lease, call);
-  const leader = { name, key, rev, lease };
+  const leader = create(LeaderKeySchema, { name, key, rev, lease });
   let isValueSet = !hasOtherValue;
   try {
     if (!isValueSet) await proclaim(queue, leader, value, call);
     isValueSet = true;
-    await queue.waitDeletes(prefix, leader.rev - 1, call);
+    await queue.waitDeletes(prefix, leader.rev - 1n, call);
   } catch (error) {
     if (!isValueSet || isCancellation(error)) await awaitKeyRemoval(resign(queue, leader, call));
     throw error;
@@ -95,10 +92,10 @@ async function enqueue(
   value: Uint8Array,
   lease: bigint,
   call: ServerCall,
-): Promise<{ header: ResponseHeader; rev: number; hasOtherValue: boolean }> {
+): Promise<{ header: ResponseHeader; rev: bigint; hasOtherValue: boolean }> {
   const { header, found } = await queue.txn(buildEnqueueTxn(key, value, lease), call);
-  const existing = found.succeeded ? undefined : found.responses[0]?.responseRange?.kvs[0];
-  const hasOtherValue = existing !== undefined && !hasValue(toDecodedKeyValue(existing), value);
+  const existing = getFirstKeyValue(found, 0);
+  const hasOtherValue = existing !== undefined && !hasValue(existing, value);
   return { header, rev: getEnqueuedRevision(found, header), hasOtherValue };
 }
 
@@ -109,15 +106,15 @@ async function proclaim(
   call: ServerCall,
 ): Promise<ResponseHeader> {
   const { key, rev, lease } = leader;
-  const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
-  const { header, found } = await queue.txn(buildIfCreatedAtTxn(key, rev, put), call);
+  const put: Op = { request: { case: "requestPut", value: { key, value, lease } } };
+  const { header, found } = await queue.txn(buildIfCreatedAtTxn(key, rev, [put]), call);
   if (!found.succeeded) throw RPC_ERRORS.electionNotLeader;
   return header;
 }
 
 async function resign(queue: LockQueue, { key, rev }: LeaderKey, call: ServerCall): Promise<ResponseHeader> {
-  const deletion = newRequestOp({ requestDeleteRange: newDeleteRangeRequest({ key }) });
-  const { header } = await queue.txn(buildIfCreatedAtTxn(key, rev, deletion), call);
+  const deletion: Op = { request: { case: "requestDeleteRange", value: { key } } };
+  const { header } = await queue.txn(buildIfCreatedAtTxn(key, rev, [deletion]), call);
   return header;
 }
 

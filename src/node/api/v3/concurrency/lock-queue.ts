@@ -4,32 +4,31 @@
  * `client/v3/concurrency/{session,key,mutex,election}.go`, `server/etcdserver/api/v3client/v3client.go`.
  */
 
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { awaitWholeMessage, type ServerCall } from "#wire/grpc/service.ts";
-import { decodeKeyValue, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { type KeyValue } from "#wire/proto/gen/kv_pb.ts";
 import {
-  CompareResult,
-  CompareTarget,
-  decodeDeleteRangeResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
-  newCompare,
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  DeleteRangeRequestSchema,
+  DeleteRangeResponseSchema,
   type RangeRequest,
-  type RequestOp,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
+  RangeResponseSchema,
+  type RequestOpSchema,
   type ResponseHeader,
-  SortOrder,
-  SortTarget,
   type TxnRequest,
+  TxnRequestSchema,
   type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+  TxnResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import type { EncodedMessage } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { Encoded } from "#wire/proto/wire.ts";
 import type { V3Context } from "../context.ts";
 import type { Kv } from "../kv.ts";
 import { grantLease } from "../lease.ts";
@@ -39,6 +38,8 @@ import { WatchIterator } from "../watch/watch-iterator.ts";
 const SESSION_TTL = 60;
 /** How often such a lease is renewed while its call is running. */
 const RENEW_MS = (SESSION_TTL * 1000) / 3;
+
+export type Op = MessageInitShape<typeof RequestOpSchema>;
 
 /** A result with its complete response header. */
 export interface QueueResult<T> {
@@ -57,29 +58,35 @@ export class LockQueue {
 
   /** Returns the first key in a range. */
   async findFirst(request: RangeRequest, call: ServerCall): Promise<QueueResult<KeyValue | undefined>> {
-    const { header, kvs } = decodeRangeResponse(
+    const { header, kvs } = decodeMessage(
+      RangeResponseSchema,
       await collectResponse(call, () => this.#kv.range(request, call)),
     );
-    return { header: this.#context.headers.fill(header), found: kvs[0] && toDecodedKeyValue(kvs[0]) };
+    return { header: this.#context.headers.fill(header), found: kvs[0] };
   }
 
   async txn(request: TxnRequest, call: ServerCall): Promise<QueueResult<TxnResponse>> {
-    const found = decodeTxnResponse(await collectResponse(call, () => this.#kv.txn(request, call)));
+    const found = decodeMessage(
+      TxnResponseSchema,
+      await collectResponse(call, () => this.#kv.txn(request, call)),
+    );
     return { header: this.#context.headers.fill(found.header), found };
   }
 
   async delete(key: Uint8Array, call: ServerCall): Promise<ResponseHeader> {
     const response = await collectResponse(call, () =>
-      this.#kv.deleteRange(newDeleteRangeRequest({ key }), call),
+      this.#kv.deleteRange(create(DeleteRangeRequestSchema, { key }), call),
     );
-    return this.#context.headers.fill(decodeDeleteRangeResponse(response).header);
+    return this.#context.headers.fill(decodeMessage(DeleteRangeResponseSchema, response).header);
   }
 
   /** Calls `run` with the given lease. If that is 0, grants a lease and renews it until `run` has finished. */
   async withLease<T>(lease: bigint, call: ServerCall, run: (lease: bigint) => Promise<T>): Promise<T> {
     if (lease !== 0n) return run(lease);
     const { leases, logger } = this.#context;
-    const { id } = await withUnknownCode(() => grantLease(this.#context, { id: 0n, ttl: SESSION_TTL }, call));
+    const { ID: id } = await withUnknownCode(() =>
+      grantLease(this.#context, { ID: 0n, TTL: BigInt(SESSION_TTL) }, call),
+    );
     const renewing = setInterval(() => {
       // The next renewal may succeed. Otherwise the lease expires, which deletes its key.
       leases.leaseKeepAlive(id).catch((error: unknown) => {
@@ -95,14 +102,14 @@ export class LockQueue {
   }
 
   /** Resolves when all keys with the prefix that were created up to `maxCreateRevision` are deleted. */
-  async waitDeletes(prefix: string, maxCreateRevision: number, call: ServerCall): Promise<void> {
+  async waitDeletes(prefix: string, maxCreateRevision: bigint, call: ServerCall): Promise<void> {
     for (;;) {
       const { header, found } = await this.findFirst(buildNewestKeyRequest(prefix, maxCreateRevision), call);
       // Release the memory reserved for the response, because the call may now wait for the lock for a long time.
       call.reservation?.release();
       if (found === undefined) return;
       const key = decodeLatin1(found.key);
-      const range = { key, rangeEnd: "", startRevision: header.revision + 1, noPut: true };
+      const range = { key, rangeEnd: "", startRevision: toNumber(header.revision) + 1, noPut: true };
       const iterator = new WatchIterator(this.#context, call, range);
       try {
         await withUnknownCode(() => iterator.next());
@@ -120,46 +127,67 @@ export function buildEnqueueTxn(
   lease: bigint,
   also?: RangeRequest,
 ): TxnRequest {
-  const others = also === undefined ? [] : [newRequestOp({ requestRange: also })];
-  const put = newRequestOp({ requestPut: newPutRequest({ key, value, lease }) });
-  const get = newRequestOp({ requestRange: newRangeRequest({ key }) });
-  return { ...buildIfCreatedAtTxn(key, 0, put), success: [put, ...others], failure: [get, ...others] };
+  const others: Op[] = also === undefined ? [] : [{ request: { case: "requestRange", value: also } }];
+  const put: Op = { request: { case: "requestPut", value: { key, value, lease } } };
+  const get: Op = { request: { case: "requestRange", value: { key } } };
+  return buildIfCreatedAtTxn(key, 0n, [put, ...others], [get, ...others]);
 }
 
 /** Returns the create revision of the key from the response to `buildEnqueueTxn`. */
-export function getEnqueuedRevision(
-  { succeeded, responses }: TxnResponse,
-  { revision }: ResponseHeader,
-): number {
-  const existing = responses[0]?.responseRange?.kvs[0];
-  return succeeded || existing === undefined ? revision : toDecodedKeyValue(existing).createRevision;
+export function getEnqueuedRevision(response: TxnResponse, { revision }: ResponseHeader): bigint {
+  return getFirstKeyValue(response, 0)?.createRevision ?? revision;
 }
 
-/** Builds a transaction that runs `op` if the key has this create revision. Revision 0 matches a missing key. */
-export function buildIfCreatedAtTxn(key: Uint8Array, revision: number, op: RequestOp): TxnRequest {
-  const compare = newCompare({
-    key,
-    target: CompareTarget.create,
-    result: CompareResult.equal,
-    createRevision: revision,
+/** Returns the first key that an operation has read, if it is a range. */
+export function getFirstKeyValue({ responses }: TxnResponse, index: number): KeyValue | undefined {
+  const response = responses[index]?.response;
+  return response?.case === "responseRange" ? response.value.kvs[0] : undefined;
+}
+
+/** Builds a transaction that succeeds if the key has this create revision. Revision 0 matches a missing key. */
+export function buildIfCreatedAtTxn(
+  key: Uint8Array,
+  revision: bigint,
+  success: Op[],
+  failure: Op[] = [],
+): TxnRequest {
+  return create(TxnRequestSchema, {
+    compare: [
+      {
+        key,
+        target: Compare_CompareTarget.CREATE,
+        result: Compare_CompareResult.EQUAL,
+        targetUnion: { case: "createRevision", value: revision },
+      },
+    ],
+    success,
+    failure,
   });
-  return { compare: [compare], success: [op], failure: [] };
 }
 
 /** Builds a request for the oldest key with a prefix. */
 export function buildOldestKeyRequest(prefix: string): RangeRequest {
-  return newRangeRequest({
+  return create(RangeRequestSchema, {
     ...toPrefixRange(prefix),
-    sortOrder: SortOrder.ascend,
-    sortTarget: SortTarget.create,
-    limit: 1,
+    sortOrder: RangeRequest_SortOrder.ASCEND,
+    sortTarget: RangeRequest_SortTarget.CREATE,
+    limit: 1n,
   });
 }
 
 /** Builds a request for the newest key with a prefix that was created up to `maxCreateRevision`, without its value. */
-function buildNewestKeyRequest(prefix: string, maxCreateRevision: number): RangeRequest {
-  const order = { sortOrder: SortOrder.descend, sortTarget: SortTarget.create, limit: 1 };
-  return newRangeRequest({ ...toPrefixRange(prefix), ...order, maxCreateRevision, keysOnly: true });
+function buildNewestKeyRequest(prefix: string, maxCreateRevision: bigint): RangeRequest {
+  const order = {
+    sortOrder: RangeRequest_SortOrder.DESCEND,
+    sortTarget: RangeRequest_SortTarget.CREATE,
+    limit: 1n,
+  };
+  return create(RangeRequestSchema, {
+    ...toPrefixRange(prefix),
+    ...order,
+    maxCreateRevision,
+    keysOnly: true,
+  });
 }
 
 /** Returns the `range_end` for a prefix that ends with `/`. */
@@ -169,11 +197,6 @@ export function getQueueRangeEnd(prefix: string): string {
 
 function toPrefixRange(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   return { key: encodeLatin1(prefix), rangeEnd: encodeLatin1(getQueueRangeEnd(prefix)) };
-}
-
-/** Decodes a key-value pair if necessary. Pairs are still encoded if they come straight from the keyspace. */
-export function toDecodedKeyValue(kv: KeyValue | Encoded): KeyValue {
-  return "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
 }
 
 const collectResponse = (

@@ -1,11 +1,12 @@
 /** `v3lockpb.Lock`. Source: etcd `server/etcdserver/api/v3lock/lock.go`, `client/v3/concurrency/mutex.go`. */
 
+import { create } from "@bufbuild/protobuf";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
-import { Lock, type LockResponse } from "#wire/proto/gen/lock.ts";
-import { newRangeRequest, type ResponseHeader } from "#wire/proto/gen/rpc.ts";
+import { Lock } from "#wire/proto/gen/lock_pb.ts";
+import { RangeRequestSchema, type ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { holdRequest } from "../hold-request.ts";
 import type { MethodTable } from "../method-table.ts";
 import {
@@ -13,17 +14,17 @@ import {
   buildEnqueueTxn,
   buildOldestKeyRequest,
   getEnqueuedRevision,
+  getFirstKeyValue,
   type LockQueue,
-  toDecodedKeyValue,
 } from "./lock-queue.ts";
 
 export function addLockService(table: MethodTable, queue: LockQueue): void {
-  table.unary(Lock.Lock, (request, call) =>
+  table.unary(Lock.method.lock, (request, call) =>
     holdRequest(request, call, ({ name, lease }) =>
       queue.withLease(lease, call, (held) => lock(queue, `${decodeLatin1(name)}/`, held, call)),
     ),
   );
-  table.unary(Lock.Unlock, async ({ key }, call) => ({ header: await queue.delete(key, call) }));
+  table.unary(Lock.method.unlock, async ({ key }, call) => ({ header: await queue.delete(key, call) }));
 }
 
 async function lock(
@@ -31,13 +32,13 @@ async function lock(
   prefix: string,
   lease: bigint,
   call: ServerCall,
-): Promise<LockResponse> {
+): Promise<{ header: ResponseHeader; key: Uint8Array }> {
   const key = encodeLatin1(`${prefix}${lease.toString(16)}`);
   const { header, revision, isOwner } = await enqueue(queue, prefix, key, lease, call);
   if (isOwner) return { header, key };
   try {
-    await queue.waitDeletes(prefix, revision - 1, call);
-    const own = await queue.findFirst(newRangeRequest({ key }), call);
+    await queue.waitDeletes(prefix, revision - 1n, call);
+    const own = await queue.findFirst(create(RangeRequestSchema, { key }), call);
     if (own.found === undefined) throw RPC_ERRORS.sessionExpired;
     return { header: own.header, key };
   } catch (error) {
@@ -53,13 +54,13 @@ async function enqueue(
   key: Uint8Array,
   lease: bigint,
   call: ServerCall,
-): Promise<{ header: ResponseHeader; revision: number; isOwner: boolean }> {
+): Promise<{ header: ResponseHeader; revision: bigint; isOwner: boolean }> {
   const { header, found } = await queue.txn(
     buildEnqueueTxn(key, EMPTY_BYTES, lease, buildOldestKeyRequest(prefix)),
     call,
   );
   const revision = getEnqueuedRevision(found, header);
-  const owner = found.responses[1]?.responseRange?.kvs[0];
-  const isOwner = owner === undefined || toDecodedKeyValue(owner).createRevision === revision;
+  const owner = getFirstKeyValue(found, 1);
+  const isOwner = owner === undefined || owner.createRevision === revision;
   return { header, revision, isOwner };
 }

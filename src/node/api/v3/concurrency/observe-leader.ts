@@ -1,13 +1,15 @@
 /** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
 
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { LeaderResponse } from "#wire/proto/gen/election.ts";
-import { EventType, type KeyValue } from "#wire/proto/gen/kv.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import type { LeaderResponseSchema } from "#wire/proto/gen/election_pb.ts";
+import { Event_EventType, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import type { PacedWriter } from "../paced-writer.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";
-import { buildOldestKeyRequest, getQueueRangeEnd, type LockQueue, toDecodedKeyValue } from "./lock-queue.ts";
+import { buildOldestKeyRequest, getQueueRangeEnd, type LockQueue } from "./lock-queue.ts";
 
 /** A leader's key, and the revision at which it was reported. */
 interface Position {
@@ -22,7 +24,7 @@ export async function observeLeader(
   context: V3Context,
   queue: LockQueue,
   prefix: string,
-  writer: PacedWriter<LeaderResponse>,
+  writer: PacedWriter<MessageInitShape<typeof LeaderResponseSchema>>,
 ): Promise<void> {
   const { call } = writer;
 
@@ -45,17 +47,16 @@ export async function observeLeader(
   /** Reports the first key that is put in the next batch of events, if there is one. */
   const sendFirstPut = async (iterator: WatchIterator): Promise<Position | undefined> => {
     const { events } = await iterator.next();
-    const put = events.find(({ type }) => type === EventType.put)?.kv;
-    const kv = put && toDecodedKeyValue(put);
-    return kv && sendLeader(kv.modRevision, kv);
+    const kv = events.find(({ type }) => type === Event_EventType.PUT)?.kv;
+    return kv && sendLeader(toNumber(kv.modRevision), kv);
   };
 
   /** Reports the current leader, or else waits for the next one. */
   const sendNextLeader = async (): Promise<Position | undefined> => {
     const { header, found } = await queue.findFirst(buildOldestKeyRequest(prefix), call);
     call.reservation?.release();
-    if (found !== undefined) return sendLeader(header.revision, found);
-    const iterator = watch(prefix, getQueueRangeEnd(prefix), header.revision + 1);
+    if (found !== undefined) return sendLeader(toNumber(header.revision), found);
+    const iterator = watch(prefix, getQueueRangeEnd(prefix), toNumber(header.revision) + 1);
     try {
       let leader: Position | undefined;
       while (leader === undefined && !writer.isClosed) leader = await sendFirstPut(iterator);
@@ -69,8 +70,8 @@ export async function observeLeader(
   const sendUpdates = async (iterator: WatchIterator): Promise<boolean> => {
     const { revision, events } = await iterator.next();
     for (const { type, kv } of events) {
-      if (type !== EventType.put || kv === undefined) return false;
-      await send(revision, toDecodedKeyValue(kv));
+      if (type !== Event_EventType.PUT || kv === undefined) return false;
+      await send(revision, kv);
     }
     return true;
   };

@@ -1,10 +1,13 @@
-/** The differences between grpc-gateway 1, which etcd uses up to 3.5, and grpc-gateway 2. */
+/**
+ * The differences between grpc-gateway 1, which etcd uses up to 3.5, and grpc-gateway 2. Source: grpc-gateway
+ * `runtime/errors.go`, `runtime/handler.go`.
+ */
 import { toGoJsonString } from "#lib/go/json.ts";
+import { http } from "#lib/node-http.ts";
 import { type ApiResponse, jsonResponse, plainError } from "#node/api/http/response.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { grpcCodeToHttpStatus } from "./http-status.ts";
-import { formatErrorChunk, formatErrorJson } from "./message-json.ts";
 
 export interface GatewayDialect {
   readonly formatError: (error: RpcError) => string;
@@ -43,6 +46,19 @@ const V2: GatewayDialect = {
   wrongMethod: toStatusResponse(new RpcError(Code.unimplemented, "Method Not Allowed")),
   ignoresUnknownEnums: true,
 };
+
+/** The response body of a failed unary call. */
+function formatErrorJson({ code, message }: RpcError): string {
+  const text = toGoJsonString(message);
+  return message === "" ? `{"code":${code}}` : `{"error":${text},"code":${code},"message":${text}}`;
+}
+
+/** The last chunk of a failed stream. It has no trailing newline. */
+function formatErrorChunk({ code, message }: RpcError): string {
+  const status = grpcCodeToHttpStatus(code);
+  const text = message === "" ? "" : `"message":${toGoJsonString(message)},`;
+  return `{"error":{"grpc_code":${code},"http_code":${status},${text}"http_status":"${http.STATUS_CODES[status]}"}}`;
+}
 
 function formatStatusJson({ code, message }: RpcError): string {
   return message === "" ? `{"code":${code}}` : `{"code":${code},"message":${toGoJsonString(message)}}`;

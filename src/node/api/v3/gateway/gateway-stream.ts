@@ -4,21 +4,21 @@
  */
 
 import type { Readable, Writable } from "node:stream";
+import type { DescMessage } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { type HeaderList, JSON_HEADERS } from "#node/api/http/response.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
 import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
-import { createRequestSplitter, type Fields, parseJsonFields, UNEXPECTED_END } from "./json-message.ts";
+import { createRequestSplitter, encodeJsonRequest, UNEXPECTED_END } from "./json-request.ts";
+import { isShortMessage } from "./json-response.ts";
 import { JsonWriter } from "./json-writer.ts";
-import { isShortMessage } from "./message-json.ts";
 
 /** A slow client is disconnected when its stream has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
@@ -27,8 +27,8 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 export const RESULT_HEADERS: HeaderList = [...JSON_HEADERS, "Grpc-Metadata-Content-Type", "application/grpc"];
 
 export interface GatewayStreamOptions extends GatewayCallOptions {
-  readonly request: MessageDescriptor;
-  readonly response: MessageDescriptor;
+  readonly request: DescMessage;
+  readonly response: DescMessage;
   readonly dialect: GatewayDialect;
   /** The size limit for one JSON value in the body. */
   readonly jsonBytesMax: number;
@@ -221,19 +221,18 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
     const { request, dialect } = this.#options;
     const reject = (error: unknown): void =>
       this.#stopReading(toRpcStatus(this.#options.logger, this.call.path, error));
-    const deliver = (fields: Fields): void => {
-      const message = request.encode(fields);
+    const deliver = (message: Uint8Array): void => {
       this.call.metrics.received(message.length);
       this.#hasMessages = true;
       if (!this.call.isFinished) this.guard(() => this.#onMessage?.(message));
     };
     try {
-      const steps = parseJsonFields(value, request, dialect.ignoresUnknownEnums);
-      const fields = isShortMessage(value) ? runToEnd(steps) : this.call.lane.runInSlices(steps);
-      this.#isParsing = fields instanceof Promise;
-      if (!(fields instanceof Promise)) deliver(fields);
+      const steps = encodeJsonRequest(request, value, dialect.ignoresUnknownEnums);
+      const message = isShortMessage(value) ? runToEnd(steps) : this.call.lane.runInSlices(steps);
+      this.#isParsing = message instanceof Promise;
+      if (!(message instanceof Promise)) deliver(message);
       else
-        void fields
+        void message
           .then(deliver)
           .catch(reject)
           .finally(() => {

@@ -4,8 +4,10 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Readable, Writable } from "node:stream";
+import type { DescMessage, DescMethod } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
@@ -21,22 +23,20 @@ import { METADATA_NAMES, parseTimeout } from "#wire/grpc/request-head.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
 import { awaitWholeMessage, type Method, type Methods, type UnaryMethod } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { Election } from "#wire/proto/gen/election.ts";
-import { Lock } from "#wire/proto/gen/lock.ts";
-import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc.ts";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { Lock } from "#wire/proto/gen/lock_pb.ts";
+import { Auth, Cluster, KV, Lease, Maintenance, Watch } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcMethodInfo, RpcType } from "#wire/proto/rpc-method.ts";
-import { EMPTY_BYTES } from "#wire/proto/wire.ts";
+import { getMethodPath, type RpcType } from "#wire/proto/rpc-method.ts";
 import { forgetHead } from "#wire/server/held-request.ts";
 import { takeUpgrade } from "#wire/server/upgrade.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import { type GatewayDialect, getGatewayDialect } from "./gateway-dialect.ts";
 import { GatewayStream, RESULT_HEADERS } from "./gateway-stream.ts";
-import { createRequestSplitter, parseJsonFields, UNEXPECTED_END } from "./json-message.ts";
 import { JsonParts } from "./json-parts.ts";
+import { createRequestSplitter, encodeJsonRequest, UNEXPECTED_END } from "./json-request.ts";
+import { formatJsonResponse, isShortMessage } from "./json-response.ts";
 import { JsonWriter } from "./json-writer.ts";
-import { formatMessageJson, getMessageDescriptor, isShortMessage } from "./message-json.ts";
 import { getWebSocketCallHeaders, type WebSocketStream, WebSockets } from "./web-socket.ts";
 
 /** JSON may be this many times larger than its message, to allow for base64, field names and white space. */
@@ -71,8 +71,8 @@ interface Reply {
 interface Route {
   readonly path: string;
   readonly method: Method;
-  readonly request: MessageDescriptor;
-  readonly response: MessageDescriptor;
+  readonly request: DescMessage;
+  readonly response: DescMessage;
   readonly metrics: MethodMetrics;
 }
 
@@ -86,14 +86,12 @@ export class Gateway {
     this.#options = options;
     this.#jsonBytesMax = options.receiveBytesMax * JSON_SIZE_FACTOR;
     this.#webSockets = new WebSockets(this.#jsonBytesMax);
-    for (const [url, { path, type, requestName, responseName }] of Object.entries(GATEWAY_ROUTES))
-      this.#routes.set(url, {
-        path,
-        method: must(options.methods.get(path), () => `no method ${path}`),
-        request: getMessageDescriptor(requestName),
-        response: getMessageDescriptor(responseName),
-        metrics: options.metrics(path, type),
-      });
+    for (const [url, rpc] of Object.entries(GATEWAY_ROUTES)) {
+      const path = getMethodPath(rpc);
+      const method = must(options.methods.get(path), () => `no method ${path}`);
+      const metrics = options.metrics(path, method.type);
+      this.#routes.set(url, { path, method, request: rpc.input, response: rpc.output, metrics });
+    }
   }
 
   /**
@@ -203,7 +201,7 @@ export class Gateway {
       if (parts === undefined) call.metrics.sent(bytes.length);
       if (parts !== undefined) parts.end(bytes);
       else if (isShortMessage(bytes)) {
-        const text = formatMessageJson(response.decode(bytes), response);
+        const text = formatJsonResponse(response, bytes);
         sendHead?.(["Content-Length", String(Buffer.byteLength(text))]);
         body.end(text);
       } else {
@@ -337,7 +335,7 @@ function readMetadata(headers: IncomingHttpHeaders): ReadonlyMap<string, string>
  */
 function* encodeFirstMessage(
   body: Uint8Array,
-  request: MessageDescriptor,
+  request: DescMessage,
   jsonBytesMax: number,
   { ignoresUnknownEnums }: GatewayDialect,
 ): Steps<Uint8Array> {
@@ -353,62 +351,62 @@ function* encodeFirstMessage(
     if (!(error instanceof JsonError)) throw error;
     throw new RpcError(Code.invalidArgument, error.message, { cause: error });
   }
-  if (value === undefined && splitter.isBetweenValues) return request.encode({});
+  if (value === undefined && splitter.isBetweenValues) return EMPTY_BYTES;
   if (splitter.isIncomplete) throw UNEXPECTED_END;
-  return request.encode(yield* parseJsonFields(value ?? body, request, ignoresUnknownEnums));
+  return yield* encodeJsonRequest(request, value ?? body, ignoresUnknownEnums);
 }
 
 /** Maps the URL paths of the JSON gateway to methods. Source: etcd `api/etcdserverpb/rpc.proto` (google.api.http). */
-export const GATEWAY_ROUTES: Readonly<Record<string, RpcMethodInfo>> = {
-  "/v3/kv/range": KV.Range,
-  "/v3/kv/put": KV.Put,
-  "/v3/kv/deleterange": KV.DeleteRange,
-  "/v3/kv/txn": KV.Txn,
-  "/v3/kv/compaction": KV.Compact,
-  "/v3/watch": Watch.Watch,
-  "/v3/lease/grant": Lease.LeaseGrant,
-  "/v3/lease/revoke": Lease.LeaseRevoke,
-  "/v3/kv/lease/revoke": Lease.LeaseRevoke,
-  "/v3/lease/keepalive": Lease.LeaseKeepAlive,
-  "/v3/lease/timetolive": Lease.LeaseTimeToLive,
-  "/v3/kv/lease/timetolive": Lease.LeaseTimeToLive,
-  "/v3/lease/leases": Lease.LeaseLeases,
-  "/v3/kv/lease/leases": Lease.LeaseLeases,
-  "/v3/cluster/member/add": Cluster.MemberAdd,
-  "/v3/cluster/member/remove": Cluster.MemberRemove,
-  "/v3/cluster/member/update": Cluster.MemberUpdate,
-  "/v3/cluster/member/list": Cluster.MemberList,
-  "/v3/cluster/member/promote": Cluster.MemberPromote,
-  "/v3/maintenance/alarm": Maintenance.Alarm,
-  "/v3/maintenance/status": Maintenance.Status,
-  "/v3/maintenance/defragment": Maintenance.Defragment,
-  "/v3/maintenance/hash": Maintenance.Hash,
-  "/v3/maintenance/hashkv": Maintenance.HashKV,
-  "/v3/maintenance/snapshot": Maintenance.Snapshot,
-  "/v3/maintenance/transfer-leadership": Maintenance.MoveLeader,
-  "/v3/maintenance/downgrade": Maintenance.Downgrade,
-  "/v3/auth/enable": Auth.AuthEnable,
-  "/v3/auth/disable": Auth.AuthDisable,
-  "/v3/auth/status": Auth.AuthStatus,
-  "/v3/auth/authenticate": Auth.Authenticate,
-  "/v3/auth/user/add": Auth.UserAdd,
-  "/v3/auth/user/get": Auth.UserGet,
-  "/v3/auth/user/list": Auth.UserList,
-  "/v3/auth/user/delete": Auth.UserDelete,
-  "/v3/auth/user/changepw": Auth.UserChangePassword,
-  "/v3/auth/user/grant": Auth.UserGrantRole,
-  "/v3/auth/user/revoke": Auth.UserRevokeRole,
-  "/v3/auth/role/add": Auth.RoleAdd,
-  "/v3/auth/role/get": Auth.RoleGet,
-  "/v3/auth/role/list": Auth.RoleList,
-  "/v3/auth/role/delete": Auth.RoleDelete,
-  "/v3/auth/role/grant": Auth.RoleGrantPermission,
-  "/v3/auth/role/revoke": Auth.RoleRevokePermission,
-  "/v3/lock/lock": Lock.Lock,
-  "/v3/lock/unlock": Lock.Unlock,
-  "/v3/election/campaign": Election.Campaign,
-  "/v3/election/proclaim": Election.Proclaim,
-  "/v3/election/leader": Election.Leader,
-  "/v3/election/observe": Election.Observe,
-  "/v3/election/resign": Election.Resign,
+export const GATEWAY_ROUTES: Readonly<Record<string, DescMethod>> = {
+  "/v3/kv/range": KV.method.range,
+  "/v3/kv/put": KV.method.put,
+  "/v3/kv/deleterange": KV.method.deleteRange,
+  "/v3/kv/txn": KV.method.txn,
+  "/v3/kv/compaction": KV.method.compact,
+  "/v3/watch": Watch.method.watch,
+  "/v3/lease/grant": Lease.method.leaseGrant,
+  "/v3/lease/revoke": Lease.method.leaseRevoke,
+  "/v3/kv/lease/revoke": Lease.method.leaseRevoke,
+  "/v3/lease/keepalive": Lease.method.leaseKeepAlive,
+  "/v3/lease/timetolive": Lease.method.leaseTimeToLive,
+  "/v3/kv/lease/timetolive": Lease.method.leaseTimeToLive,
+  "/v3/lease/leases": Lease.method.leaseLeases,
+  "/v3/kv/lease/leases": Lease.method.leaseLeases,
+  "/v3/cluster/member/add": Cluster.method.memberAdd,
+  "/v3/cluster/member/remove": Cluster.method.memberRemove,
+  "/v3/cluster/member/update": Cluster.method.memberUpdate,
+  "/v3/cluster/member/list": Cluster.method.memberList,
+  "/v3/cluster/member/promote": Cluster.method.memberPromote,
+  "/v3/maintenance/alarm": Maintenance.method.alarm,
+  "/v3/maintenance/status": Maintenance.method.status,
+  "/v3/maintenance/defragment": Maintenance.method.defragment,
+  "/v3/maintenance/hash": Maintenance.method.hash,
+  "/v3/maintenance/hashkv": Maintenance.method.hashKV,
+  "/v3/maintenance/snapshot": Maintenance.method.snapshot,
+  "/v3/maintenance/transfer-leadership": Maintenance.method.moveLeader,
+  "/v3/maintenance/downgrade": Maintenance.method.downgrade,
+  "/v3/auth/enable": Auth.method.authEnable,
+  "/v3/auth/disable": Auth.method.authDisable,
+  "/v3/auth/status": Auth.method.authStatus,
+  "/v3/auth/authenticate": Auth.method.authenticate,
+  "/v3/auth/user/add": Auth.method.userAdd,
+  "/v3/auth/user/get": Auth.method.userGet,
+  "/v3/auth/user/list": Auth.method.userList,
+  "/v3/auth/user/delete": Auth.method.userDelete,
+  "/v3/auth/user/changepw": Auth.method.userChangePassword,
+  "/v3/auth/user/grant": Auth.method.userGrantRole,
+  "/v3/auth/user/revoke": Auth.method.userRevokeRole,
+  "/v3/auth/role/add": Auth.method.roleAdd,
+  "/v3/auth/role/get": Auth.method.roleGet,
+  "/v3/auth/role/list": Auth.method.roleList,
+  "/v3/auth/role/delete": Auth.method.roleDelete,
+  "/v3/auth/role/grant": Auth.method.roleGrantPermission,
+  "/v3/auth/role/revoke": Auth.method.roleRevokePermission,
+  "/v3/lock/lock": Lock.method.lock,
+  "/v3/lock/unlock": Lock.method.unlock,
+  "/v3/election/campaign": Election.method.campaign,
+  "/v3/election/proclaim": Election.method.proclaim,
+  "/v3/election/leader": Election.method.leader,
+  "/v3/election/observe": Election.method.observe,
+  "/v3/election/resign": Election.method.resign,
 };

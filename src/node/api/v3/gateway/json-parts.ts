@@ -1,19 +1,19 @@
 /** Writes the parts of one message to a body as a single JSON object. A list may continue from one part to the next. */
 import type { Writable } from "node:stream";
-import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { formatMessageJson } from "./message-json.ts";
+import type { DescMessage } from "@bufbuild/protobuf";
+import { formatJsonResponse } from "./json-response.ts";
 
 export class JsonParts {
   readonly #body: Writable;
-  readonly #descriptor: MessageDescriptor;
+  readonly #schema: DescMessage;
   #separator = "{";
   /** The start of the list that the last part has left open, such as `"kvs":[`. */
   #openList: string | undefined;
   #onRoom: (() => void) | undefined;
 
-  constructor(body: Writable, descriptor: MessageDescriptor) {
+  constructor(body: Writable, schema: DescMessage) {
     this.#body = body;
-    this.#descriptor = descriptor;
+    this.#schema = schema;
     for (const event of ["drain", "close"]) body.on(event, () => this.#onRoom?.());
   }
 
@@ -34,7 +34,7 @@ export class JsonParts {
   }
 
   #formatPart(part: Uint8Array): string {
-    const fields = formatMessageJson(this.#descriptor.decode(part), this.#descriptor).slice(1, -1);
+    const fields = formatJsonResponse(this.#schema, part).slice(1, -1);
     const before = this.#openList;
     const list = /^"\w+":\[/.exec(fields)?.[0];
     const head = before === undefined ? this.#separator : "],";

@@ -4,13 +4,13 @@
  */
 
 import type { Writable } from "node:stream";
+import type { DescMessage } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import type { BudgetAccount, Meter } from "#lib/limits/memory-budget.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { StepMeter } from "#lib/limits/steps.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { MessageDescriptor } from "#wire/proto/descriptor.ts";
-import { formatMessageJson, generateJsonFragments, isShortMessage } from "./message-json.ts";
+import { formatJsonResponse, generateJsonFragments, isShortMessage } from "./json-response.ts";
 
 /**
  * The fixed cost that a `StepMeter` is charged for each short message or field, in addition to the length of its text.
@@ -18,7 +18,7 @@ import { formatMessageJson, generateJsonFragments, isShortMessage } from "./mess
 const FRAGMENT_BYTES = 2048;
 
 export interface JsonWriterOptions {
-  readonly response: MessageDescriptor;
+  readonly response: DescMessage;
   readonly lane: Lane;
   readonly account?: BudgetAccount | undefined;
   /** Called when writing may continue after `write` has returned false. */
@@ -64,7 +64,7 @@ export class JsonWriter {
   write(message: Uint8Array, before = "", after = ""): boolean {
     const { response, account } = this.#options;
     if (this.#queue.length === 0 && isShortMessage(message))
-      return this.#body.write(before + formatMessageJson(response.decode(message), response) + after);
+      return this.#body.write(before + formatJsonResponse(response, message) + after);
     this.#queuedBytes += message.length;
     this.#queue.push(this.#generatePieces(message, before, after));
     if (this.#queue.length === 1) this.#continue();
@@ -86,7 +86,7 @@ export class JsonWriter {
   ): Generator<Buffer | string, void, void> {
     const meter = new StepMeter();
     let text = before;
-    for (const fragment of generateJsonFragments(message, this.#options.response)) {
+    for (const fragment of generateJsonFragments(this.#options.response, message)) {
       if (meter.shouldYield(FRAGMENT_BYTES + fragment.length)) {
         yield Buffer.from(text);
         text = "";

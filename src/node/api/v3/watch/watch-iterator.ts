@@ -3,8 +3,9 @@
 import type { WatchOptions } from "#etcd/state/mvcc/watch-group.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
-import type { Event } from "#wire/proto/gen/kv.ts";
-import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import type { Event } from "#wire/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import { chargeHeldBytes } from "../hold-request.ts";
@@ -75,7 +76,7 @@ export class WatchIterator implements WatchReceiver, OpenStream {
     const { revision, fields } = this.#batch;
     this.#batch = undefined;
     this.#node.watches.resume(this);
-    return { revision, events: decodeWatchResponse(fields).events };
+    return { revision, events: decodeMessage(WatchResponseSchema, fields).events };
   }
 
   close(): void {

@@ -3,37 +3,36 @@
  * the events and the client's requests are paused. Source: etcd `server/etcdserver/api/v3rpc/watch.go`
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
+
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
+import { encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
 import {
-  encodeWatchResponse,
-  FilterType,
-  type ResponseHeader,
-  WATCH_RESPONSE,
+  WatchCreateRequest_FilterType as FilterType,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-  writeWatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { emptyWriter } from "#wire/proto/wire.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";
 import type { OpenStream } from "../open-streams.ts";
 
 /** The watch id that asks the server to assign one. */
-const AUTO_ID = 0;
+const AUTO_ID = 0n;
 const SMALLEST_KEY = new Uint8Array(1);
 /** The lower bound for `--watch-progress-notify-interval`. */
 const PROGRESS_MS_MIN = 100;
 /** The id in a response for all watches of a stream, or for a watch that was not created. */
-const NO_WATCH_ID = -1;
+const NO_WATCH_ID = -1n;
 
 /** The limit on the estimated memory of all watches on a member, enough for about a million. More are rejected. */
 const ALL_BYTES_MAX = 2 ** 30;
@@ -53,7 +52,9 @@ const REPORTED_ERRORS: readonly RpcError[] = [
 ];
 
 interface OpenWatch {
-  readonly id: number;
+  readonly id: bigint;
+  /** The `watch_id` field of its responses. */
+  readonly idField: Uint8Array;
   readonly watch: Watch;
   readonly bytes: number;
   readonly isFragmented: boolean;
@@ -67,10 +68,10 @@ interface OpenWatch {
 
 export class WatchStream implements WatchReceiver, OpenStream {
   readonly #context: V3Context;
-  readonly #stream: ServerStream<WatchRequest, WatchResponse>;
-  readonly #byId = new Map<number, OpenWatch>();
+  readonly #stream: ServerStream<WatchRequest, never>;
+  readonly #byId = new Map<bigint, OpenWatch>();
   readonly #byWatch = new Map<Watch, OpenWatch>();
-  #nextId = 0;
+  #nextId = 0n;
   #bytes = 0;
   /** False while the client reads too slowly. */
   #isReading = true;
@@ -81,7 +82,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #isClosed = false;
   #progressTimer: NodeJS.Timeout | undefined = undefined;
 
-  constructor(stream: ServerStream<WatchRequest, WatchResponse>, context: V3Context) {
+  constructor(stream: ServerStream<WatchRequest, never>, context: V3Context) {
     this.#stream = stream;
     this.#context = context;
   }
@@ -125,11 +126,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
   #sendEvents(watch: Watch, batch: WatchBatch): void {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
-    const header = this.#context.headers.at(batch.revision);
+    // Events are encoded once for all watchers, and copied after each watcher's own fields.
+    const head = [this.#context.headers.encodeForWatch(batch.revision), open.idField];
     if (open.isFragmented) {
       const bytesMax = this.#context.maxRequestBytes + GRPC_OVERHEAD_BYTES;
-      for (const part of encodeEventFragments(header, open.id, batch, bytesMax)) this.#send(part);
-    } else this.#send(encodeEventsResponse(header, open.id, batch));
+      for (const part of encodeEventFragments(head, batch, bytesMax)) this.#send(part);
+    } else this.#send(concatBytes([...head, batch.fields]));
     if (open.isQuiet !== undefined) open.isQuiet = false;
     this.#context.watchUsage.events += batch.events.length;
   }
@@ -138,7 +140,12 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const open = this.#byWatch.get(watch);
     if (open === undefined) return;
     open.isCompacted = true;
-    this.#respond({ header: this.#context.headers.at(0), watchId: open.id, canceled: true, compactRevision });
+    this.#respond({
+      header: this.#context.headers.at(0),
+      watchId: open.id,
+      canceled: true,
+      compactRevision: BigInt(compactRevision),
+    });
   }
 
   fail(error: RpcError): void {
@@ -146,14 +153,14 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#close();
   }
 
-  #handleRequest({ createRequest, cancelRequest, progressRequest }: WatchRequest): void {
-    if (createRequest !== undefined) this.#create(createRequest);
-    else if (cancelRequest !== undefined) this.#cancel(cancelRequest.watchId);
-    else if (progressRequest !== undefined) this.#sendStreamProgress();
+  #handleRequest({ requestUnion: request }: WatchRequest): void {
+    if (request.case === "createRequest") this.#create(request.value);
+    else if (request.case === "cancelRequest") this.#cancel(request.value.watchId);
+    else if (request.case === "progressRequest") this.#sendStreamProgress();
   }
 
   #create(request: WatchCreateRequest): void {
-    if (request.startRevision < 0) {
+    if (request.startRevision < 0n) {
       this.#rejectWatch(RPC_ERRORS.compacted.message);
       return;
     }
@@ -205,7 +212,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
 
   #open(request: WatchCreateRequest, range: { readonly key: string; readonly rangeEnd: string }): void {
     const { node, watchUsage, watchBytesMax = ALL_BYTES_MAX } = this.#context;
-    const { startRevision } = request;
+    const startRevision = toNumber(request.startRevision);
     const bytes = WATCH_BYTES + range.key.length + range.rangeEnd.length;
     if (watchUsage.bytes + bytes > watchBytesMax && this.#bytes + bytes > STREAM_ALLOWANCE_BYTES) {
       this.#context.warn(
@@ -224,8 +231,8 @@ export class WatchStream implements WatchReceiver, OpenStream {
       {
         ...range,
         startRevision,
-        noPut: request.filters.includes(FilterType.noput),
-        noDelete: request.filters.includes(FilterType.nodelete),
+        noPut: request.filters.includes(FilterType.NOPUT),
+        noDelete: request.filters.includes(FilterType.NODELETE),
         prevKv: request.prevKv,
       },
       this,
@@ -234,6 +241,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
     const isQuiet = request.progressNotify ? true : undefined;
     const open = {
       id,
+      idField: encodeMessage(WatchResponseSchema, { watchId: id }),
       watch,
       bytes,
       isFragmented: request.fragment,
@@ -252,10 +260,10 @@ export class WatchStream implements WatchReceiver, OpenStream {
     this.#context.watchUsage.bytes += bytes;
   }
 
-  #allocateId(): number {
-    while (this.#byId.has(this.#nextId)) this.#nextId += 1;
+  #allocateId(): bigint {
+    while (this.#byId.has(this.#nextId)) this.#nextId += 1n;
     const id = this.#nextId;
-    this.#nextId += 1;
+    this.#nextId += 1n;
     return id;
   }
 
@@ -267,7 +275,7 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   /** Cancels a watch. An unknown id gets no response. */
-  #cancel(id: number): void {
+  #cancel(id: bigint): void {
     const open = this.#byId.get(id);
     if (open === undefined) return;
     this.#addUsage(-open.bytes);
@@ -318,8 +326,8 @@ export class WatchStream implements WatchReceiver, OpenStream {
   }
 
   /** Sends a response without events. With only an ID, it is a progress notification. */
-  #respond(fields: Partial<WatchResponse>): void {
-    this.#send(encodeWatchResponse({ ...WATCH_RESPONSE, header: this.#context.headers.fill(), ...fields }));
+  #respond(fields: Partial<Omit<WatchResponse, "$typeName">>): void {
+    this.#send(encodeMessage(WatchResponseSchema, { header: this.#context.headers.fill(), ...fields }));
   }
 
   #send(response: Uint8Array): void {
@@ -361,26 +369,19 @@ function selectKnownFilters(filters: readonly FilterType[]): FilterType[] {
 }
 
 /**
- * Returns one message with all events of a batch. Events are encoded once for all watchers, and copied after each
- * watcher's own header.
- */
-function encodeEventsResponse(header: ResponseHeader, watchId: number, batch: WatchBatch): Uint8Array {
-  return encodeWithFields(header, watchId, false, [batch.fields]);
-}
-
-/**
  * Splits events into several messages. All except the last are marked as fragments.
+ * @param head The encoded fields that each message starts with.
  * @param bytesMax Messages are smaller than this, unless they hold a single event.
  */
 function encodeEventFragments(
-  header: ResponseHeader,
-  watchId: number,
+  head: readonly Uint8Array[],
   batch: WatchBatch,
   bytesMax: number,
 ): readonly Uint8Array[] {
-  const whole = encodeEventsResponse(header, watchId, batch);
+  const whole = concatBytes([...head, batch.fields]);
   if (whole.length < bytesMax || batch.events.length < 2) return [whole];
-  const headBytes = encodeWithFields(header, watchId, true, []).length;
+  const fragmentHead = concatBytes([...head, encodeMessage(WatchResponseSchema, { fragment: true })]);
+  const headBytes = fragmentHead.length;
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];
   let bytes = headBytes;
@@ -393,18 +394,5 @@ function encodeEventFragments(
     part.push(field);
     bytes += field.length;
   }
-  parts.push(part);
-  return parts.map((fields, at) => encodeWithFields(header, watchId, at < parts.length - 1, fields));
-}
-
-function encodeWithFields(
-  header: ResponseHeader,
-  watchId: number,
-  fragment: boolean,
-  fields: readonly Uint8Array[],
-): Uint8Array {
-  const writer = emptyWriter();
-  writeWatchResponse(writer, { ...WATCH_RESPONSE, header, watchId, fragment });
-  for (const field of fields) writer.raw(field);
-  return writer.finish();
+  return [...parts.map((fields) => concatBytes([fragmentHead, ...fields])), concatBytes([...head, ...part])];
 }

@@ -1,10 +1,18 @@
 /** Removes the values that differ between any two clusters: IDs, terms and remaining lease times. */
-import type { WatchResponse } from "#wire/proto/gen/rpc.ts";
-import { formatMessage } from "./rpcs.ts";
+
+import { toNumber } from "#wire/proto/codec.ts";
+import {
+  type LeaseLeasesResponse,
+  type LeaseTimeToLiveResponse,
+  type MemberListResponse,
+  type ResponseHeader,
+  type WatchResponse,
+} from "#wire/proto/gen/rpc_pb.ts";
+import { formatMessage, type RpcName } from "./rpcs.ts";
 import type { RpcReply } from "./server.ts";
 
 /** Formats a reply as text that must be equal for both servers. */
-export function toComparable(reply: RpcReply, rpc: string): string {
+export function toComparable(reply: RpcReply, rpc: RpcName): string {
   if (reply.type === "refused") return `refused with ${reply.code}: ${reply.text}`;
   return formatMessage(normalizeMessage(reply.message, rpc));
 }
@@ -12,7 +20,8 @@ export function toComparable(reply: RpcReply, rpc: string): string {
 /** Returns a reply's revision, or undefined for an error or a response without one. */
 export function getResponseRevision(reply: RpcReply): number | undefined {
   if (reply.type === "refused") return undefined;
-  return (reply.message as { header?: { revision: number } }).header?.revision;
+  const { header } = reply.message as { header?: ResponseHeader };
+  return header && toNumber(header.revision);
 }
 
 /** Formats a watch's events in order, regardless of how they were batched. */
@@ -28,25 +37,25 @@ export function formatEvents(responses: readonly WatchResponse[]): string {
   return lines.join("\n");
 }
 
-function normalizeMessage(message: object, rpc: string): unknown {
-  const { header, ...rest } = message as { header?: { revision: number } | undefined };
+function normalizeMessage(message: object, rpc: RpcName): unknown {
+  const { header, ...rest } = message as { header?: ResponseHeader };
   const kept: Record<string, unknown> = { revision: header?.revision, ...rest };
   switch (rpc) {
     case "leaseTimeToLive": {
       // A lease's keys are unordered.
-      const { ttl, keys } = kept as { ttl: number; keys: readonly Uint8Array[] };
+      const { TTL, keys } = message as LeaseTimeToLiveResponse;
       return {
         ...kept,
-        ttl: Math.sign(ttl),
+        TTL: Math.sign(toNumber(TTL)),
         keys: keys.map((key) => Buffer.from(key).toString("latin1")).toSorted(),
       };
     }
     case "leaseLeases": {
-      const { leases } = kept as { leases: readonly { id: bigint }[] };
-      return { ...kept, leases: leases.map(({ id }) => String(id)).toSorted() };
+      const { leases } = message as LeaseLeasesResponse;
+      return { ...kept, leases: leases.map(({ ID }) => String(ID)).toSorted() };
     }
     case "memberList": {
-      const { members } = kept as { members: readonly { name: string; isLearner: boolean }[] };
+      const { members } = message as MemberListResponse;
       return members.map(({ name, isLearner }) => ({ name, isLearner }));
     }
     default:

@@ -14,7 +14,6 @@ import {
 } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
-import { encodePutRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { buildCall } from "./rpcs.ts";
 import { DifferenceError, runGenerated } from "./run.ts";
 import { openPair } from "./servers.ts";
@@ -27,11 +26,7 @@ test("the v3 differential test detects a planted wrong value", async (context) =
     if (step.type !== "ask" || step.ask.rpc !== "put" || ++puts !== 20) return step;
     return {
       ...step,
-      ask: buildCall(
-        "put",
-        encodePutRequest,
-        newPutRequest({ key: Buffer.from("a"), value: Buffer.from("planted") }),
-      ),
+      ask: buildCall("put", { key: Buffer.from("a"), value: Buffer.from("planted") }),
     };
   }).catch((error: unknown) => error);
   expect(failure).toBeInstanceOf(DifferenceError);

@@ -1,9 +1,9 @@
 /** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { newPermission, newUserAddOptions } from "#wire/proto/gen/auth.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
-import { FilterType, type RangeRequest, type WatchCreateRequest } from "#wire/proto/gen/rpc.ts";
+import { type Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { buildCall, type RpcCall } from "./rpcs.ts";
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));
@@ -17,12 +17,16 @@ const USERS = ["ann", "bob", "cyd"];
 const ROLES = ["reader", "writer", "boss"];
 const PASSWORDS = ["p", "q"];
 /** These TTLs do not expire during a test. */
-const TTLS = [1000, 5000, 100_000];
+const TTLS = [1000n, 5000n, 100_000n];
 
 export type Step =
   | { readonly type: "ask"; readonly ask: RpcCall }
   | { readonly type: "logIn"; readonly user: string; readonly password: string }
-  | { readonly type: "watch"; readonly create: WatchCreateRequest; readonly user: string | undefined }
+  | {
+      readonly type: "watch";
+      readonly create: MessageInitShape<typeof rpc.WatchCreateRequestSchema>;
+      readonly user: string | undefined;
+    }
   /** Precedes any step that could keep a watch from reading its history. */
   | { readonly type: "endWatches" }
   /** Restarts the server under test alone, which must not change any response. */
@@ -67,20 +71,14 @@ export class Generator {
     }
     const kind = this.#random.below(100);
     if (kind < 26) return this.#put();
-    if (kind < 50)
-      return this.#toStep(buildCall("range", rpc.encodeRangeRequest, this.#range(), this.#user()));
-    if (kind < 58)
-      return this.#toStep(
-        buildCall("deleteRange", rpc.encodeDeleteRangeRequest, this.#delete(), this.#user()),
-      );
+    if (kind < 50) return this.#toStep(buildCall("range", this.#range(), this.#user()));
+    if (kind < 58) return this.#toStep(buildCall("deleteRange", this.#delete(), this.#user()));
     if (kind < 76) return this.#wholeTxn();
     if (kind < 86) return this.#lease();
     if (kind < 89) return this.#watch();
     if (kind < 91) return this.#compaction();
     if (kind < 93)
-      return this.#toStep(
-        buildCall("hashKv", rpc.encodeHashKVRequest, { revision: this.#pickHashRevision() }, this.#user()),
-      );
+      return this.#toStep(buildCall("hashKV", { revision: BigInt(this.#pickHashRevision()) }, this.#user()));
     if (kind < 94) return this.#alarm();
     return this.#auth();
   }
@@ -130,21 +128,21 @@ export class Generator {
     return this.#random.chance(0.3) ? this.#compacted : this.#pickRevision();
   }
 
-  #bound(): number {
-    return this.#random.chance(0.85) ? 0 : this.#random.below(this.#revision + 2);
+  #bound(): bigint {
+    return this.#random.chance(0.85) ? 0n : BigInt(this.#random.below(this.#revision + 2));
   }
 
-  #range(): RangeRequest {
+  #range(): MessageInitShape<typeof rpc.RangeRequestSchema> {
     const chance = (): boolean => this.#random.chance(0.1);
     const key = this.#key();
-    return rpc.newRangeRequest({
+    return {
       key,
       rangeEnd: this.#end(),
-      limit: this.#random.chance(0.7) ? 0 : this.#random.below(5) - 1,
-      revision: this.#pickRevision(),
+      limit: this.#random.chance(0.7) ? 0n : BigInt(this.#random.below(5) - 1),
+      revision: BigInt(this.#pickRevision()),
       // An unknown sort order means unsorted, but an unknown sort target would crash a real etcd.
-      sortOrder: this.#random.chance(0.6) ? 0 : this.#random.below(4),
-      sortTarget: this.#random.chance(0.6) ? 0 : this.#random.below(5),
+      sortOrder: this.#random.chance(0.6) ? 0 : (this.#random.below(4) as rpc.RangeRequest_SortOrder),
+      sortTarget: this.#random.chance(0.6) ? 0 : (this.#random.below(5) as rpc.RangeRequest_SortTarget),
       serializable: chance(),
       keysOnly: chance() && this.#hasKeysOnly,
       countOnly: chance(),
@@ -152,15 +150,15 @@ export class Generator {
       maxModRevision: this.#bound(),
       minCreateRevision: this.#bound(),
       maxCreateRevision: this.#bound(),
-    });
+    };
   }
 
   /** In transactions, a real etcd does not check permissions for the previous value or for the lease's keys. */
-  #putRequest(): rpc.PutRequest {
+  #putRequest(): MessageInitShape<typeof rpc.PutRequestSchema> {
     const isUnchecked = this.#inTxn && this.#isAuthEnabled;
     const ignoreValue = this.#mayKeep && this.#random.chance(0.05);
     const ignoreLease = this.#mayKeep && this.#random.chance(0.05);
-    return rpc.newPutRequest({
+    return {
       key: this.#key(),
       value: bytes(ignoreValue && this.#random.chance(0.9) ? "" : this.#pick(VALUES)),
       lease:
@@ -170,49 +168,49 @@ export class Generator {
       prevKv: !isUnchecked && this.#random.chance(0.3),
       ignoreValue,
       ignoreLease,
-    });
+    };
   }
 
   #put(): Step {
-    return this.#toStep(buildCall("put", rpc.encodePutRequest, this.#putRequest(), this.#user()));
+    return this.#toStep(buildCall("put", this.#putRequest(), this.#user()));
   }
 
-  #delete(): rpc.DeleteRangeRequest {
+  #delete(): MessageInitShape<typeof rpc.DeleteRangeRequestSchema> {
     const key = this.#key();
     const end = this.#end();
     const rangeEnd =
       this.#random.chance(0.4) || (this.#inTxn && this.#mayKeep && end[0] === 0) ? bytes("") : end;
-    return rpc.newDeleteRangeRequest({ key, rangeEnd, prevKv: this.#random.chance(0.3) });
+    return { key, rangeEnd, prevKv: this.#random.chance(0.3) };
   }
 
-  #compare(): rpc.Compare {
-    const number = this.#random.chance(0.3) ? 0 : this.#random.below(this.#revision + 1);
+  #compare(): MessageInitShape<typeof rpc.CompareSchema> {
+    const number = this.#random.chance(0.3) ? 0n : BigInt(this.#random.below(this.#revision + 1));
     const value = this.#random.below(6);
     const key = this.#key();
-    return rpc.newCompare({
-      result: this.#random.below(4),
-      target: value < 5 ? value : this.#random.below(5),
+    return {
+      result: this.#random.below(4) as rpc.Compare_CompareResult,
+      target: (value < 5 ? value : this.#random.below(5)) as rpc.Compare_CompareTarget,
       key,
       rangeEnd: this.#random.chance(0.8) ? bytes("") : this.#end(),
-      ...(value === 0 && { version: this.#random.below(4) }),
-      ...(value === 1 && { createRevision: number }),
-      ...(value === 2 && { modRevision: number }),
-      ...(value === 3 && { value: bytes(this.#pick(VALUES)) }),
-      ...(value === 4 && { lease: this.#random.chance(0.5) ? 0n : this.#pick(LEASES) }),
-    });
+      ...(value === 0 && { targetUnion: { case: "version", value: BigInt(this.#random.below(4)) } }),
+      ...(value === 1 && { targetUnion: { case: "createRevision", value: number } }),
+      ...(value === 2 && { targetUnion: { case: "modRevision", value: number } }),
+      ...(value === 3 && { targetUnion: { case: "value", value: bytes(this.#pick(VALUES)) } }),
+      ...(value === 4 && {
+        targetUnion: { case: "lease", value: this.#random.chance(0.5) ? 0n : this.#pick(LEASES) },
+      }),
+    };
   }
 
-  #op(depth: number): rpc.RequestOp {
+  #op(depth: number): MessageInitShape<typeof rpc.RequestOpSchema> {
     const kind = this.#random.below(20);
-    if (kind < 8) return rpc.newRequestOp({ requestPut: this.#putRequest() });
-    if (kind < 13) return rpc.newRequestOp({ requestRange: this.#range() });
-    if (kind < 16) return rpc.newRequestOp({ requestDeleteRange: this.#delete() });
+    if (kind < 8) return { request: { case: "requestPut", value: this.#putRequest() } };
+    if (kind < 13) return { request: { case: "requestRange", value: this.#range() } };
+    if (kind < 16) return { request: { case: "requestDeleteRange", value: this.#delete() } };
     // A real etcd does not check permissions in nested transactions.
     if (kind < 19 && depth > 0 && !this.#isAuthEnabled)
-      return rpc.newRequestOp({ requestTxn: this.#txn(depth - 1) });
-    return this.#random.chance(0.1)
-      ? rpc.newRequestOp({})
-      : rpc.newRequestOp({ requestPut: this.#putRequest() });
+      return { request: { case: "requestTxn", value: this.#txn(depth - 1) } };
+    return this.#random.chance(0.1) ? {} : { request: { case: "requestPut", value: this.#putRequest() } };
   }
 
   #wholeTxn(): Step {
@@ -221,17 +219,17 @@ export class Generator {
     const txn = this.#txn(2);
     this.#inTxn = false;
     this.#mayKeep = true;
-    return this.#toStep(buildCall("txn", rpc.encodeTxnRequest, txn, this.#user()));
+    return this.#toStep(buildCall("txn", txn, this.#user()));
   }
 
-  #txn(depth: number): rpc.TxnRequest {
+  #txn(depth: number): MessageInitShape<typeof rpc.TxnRequestSchema> {
     const some = <T>(most: number, make: () => T): T[] =>
       Array.from({ length: this.#random.below(most + 1) }, make);
-    return rpc.newTxnRequest({
+    return {
       compare: some(2, () => this.#compare()),
       success: some(4, () => this.#op(depth)),
       failure: some(3, () => this.#op(depth)),
-    });
+    };
   }
 
   #lease(): Step {
@@ -239,29 +237,31 @@ export class Generator {
     const user = this.#root();
     const kind = this.#random.below(10);
     if (kind < 4) {
-      const ttl = this.#random.chance(0.05) ? 9_000_000_001 : this.#pick(TTLS);
-      return this.#toStep(buildCall("leaseGrant", rpc.encodeLeaseGrantRequest, { id, ttl }, user));
+      const ttl = this.#random.chance(0.05) ? 9_000_000_001n : this.#pick(TTLS);
+      return this.#toStep(buildCall("leaseGrant", { ID: id, TTL: ttl }, user));
     }
-    if (kind < 6) return this.#toStep(buildCall("leaseRevoke", rpc.encodeLeaseRevokeRequest, { id }, user));
+    if (kind < 6) return this.#toStep(buildCall("leaseRevoke", { ID: id }, user));
     if (kind < 9) {
       const keys = this.#random.chance(0.7);
-      return this.#toStep(buildCall("leaseTimeToLive", rpc.encodeLeaseTimeToLiveRequest, { id, keys }, user));
+      return this.#toStep(buildCall("leaseTimeToLive", { ID: id, keys }, user));
     }
-    return this.#toStep(buildCall("leaseLeases", rpc.encodeLeaseLeasesRequest, {}, user));
+    return this.#toStep(buildCall("leaseLeases", {}, user));
   }
 
   #watch(): Step {
     const startRevision = this.#random.chance(0.5) ? 0 : Math.max(0, this.#pickRevision());
-    const filters = this.#random.chance(0.8) ? [] : [this.#pick([FilterType.noput, FilterType.nodelete])];
+    const filters = this.#random.chance(0.8)
+      ? []
+      : [this.#pick([rpc.WatchCreateRequest_FilterType.NOPUT, rpc.WatchCreateRequest_FilterType.NODELETE])];
     const key = this.#key();
-    const create = rpc.newWatchCreateRequest({
+    const create = {
       key,
       rangeEnd: this.#end(),
-      startRevision,
+      startRevision: BigInt(startRevision),
       filters,
       prevKv: this.#random.chance(0.4),
       fragment: this.#random.chance(0.2),
-    });
+    };
     const user = this.#user();
     // For a watch without an end, etcd up to 3.5.32 checks only the permission for the first key.
     const isOpenEnded = create.rangeEnd.length === 1 && create.rangeEnd[0] === 0;
@@ -275,7 +275,7 @@ export class Generator {
     if (revision <= this.#revision) this.#compacted = Math.max(this.#compacted, revision);
     const physical = this.#random.chance(0.3);
     const request = this.#toStep(
-      buildCall("compact", rpc.encodeCompactionRequest, { revision, physical }, this.#root()),
+      buildCall("compact", { revision: BigInt(revision), physical }, this.#root()),
     );
     this.#planned.push(request);
     // A restart would log the users out.
@@ -292,68 +292,43 @@ export class Generator {
         afterMs: this.#random.below(100),
         signal: this.#pick(["SIGKILL", "SIGTERM"] as const),
       },
-      this.#toStep(buildCall("range", rpc.encodeRangeRequest, rpc.newRangeRequest(everything))),
-      this.#toStep(buildCall("hashKv", rpc.encodeHashKVRequest, { revision: this.#revision })),
+      this.#toStep(buildCall("range", everything)),
+      this.#toStep(buildCall("hashKV", { revision: BigInt(this.#revision) })),
     ];
   }
 
   /** Alarms are not used with auth, because an alarm disables auth in a real etcd. */
   #alarm(): Step {
-    const one = (action: number): Step =>
-      this.#toStep(
-        buildCall(
-          "alarm",
-          rpc.encodeAlarmRequest,
-          { action, memberId: 7n, alarm: rpc.AlarmType.nospace },
-          this.#root(),
-        ),
-      );
-    if (this.#isAuthEnabled || this.#random.chance(0.3)) return one(rpc.AlarmAction.get);
+    const one = (action: rpc.AlarmRequest_AlarmAction): Step =>
+      this.#toStep(buildCall("alarm", { action, memberID: 7n, alarm: rpc.AlarmType.NOSPACE }, this.#root()));
+    if (this.#isAuthEnabled || this.#random.chance(0.3)) return one(rpc.AlarmRequest_AlarmAction.GET);
     this.#stepsUntilAuthToggle = Math.max(this.#stepsUntilAuthToggle, 20);
     // A full cluster rejects writes until the alarm is disarmed.
-    this.#planned.push(one(rpc.AlarmAction.get));
+    this.#planned.push(one(rpc.AlarmRequest_AlarmAction.GET));
     for (let left = this.#random.below(8); left > 0; left--) this.#planned.push(this.#put());
-    this.#planned.push(one(rpc.AlarmAction.deactivate), one(rpc.AlarmAction.deactivate));
-    return one(rpc.AlarmAction.activate);
+    this.#planned.push(
+      one(rpc.AlarmRequest_AlarmAction.DEACTIVATE),
+      one(rpc.AlarmRequest_AlarmAction.DEACTIVATE),
+    );
+    return one(rpc.AlarmRequest_AlarmAction.ACTIVATE);
   }
 
   #enableAuthSteps(): Step[] {
     const steps: Step[] = [
-      this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})),
-      this.#toStep(
-        buildCall(
-          "userAdd",
-          rpc.encodeAuthUserAddRequest,
-          rpc.newAuthUserAddRequest({ name: "root", password: "p" }),
-        ),
-      ),
-      this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})),
-      this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name: "root" })),
-      this.#toStep(
-        buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user: "root", role: "root" }),
-      ),
+      this.#toStep(buildCall("authEnable", {})),
+      this.#toStep(buildCall("userAdd", { name: "root", password: "p" })),
+      this.#toStep(buildCall("authEnable", {})),
+      this.#toStep(buildCall("roleAdd", { name: "root" })),
+      this.#toStep(buildCall("userGrantRole", { user: "root", role: "root" })),
     ];
-    for (const name of USERS)
-      steps.push(
-        this.#toStep(
-          buildCall(
-            "userAdd",
-            rpc.encodeAuthUserAddRequest,
-            rpc.newAuthUserAddRequest({ name, password: "p" }),
-          ),
-        ),
-      );
+    for (const name of USERS) steps.push(this.#toStep(buildCall("userAdd", { name, password: "p" })));
     for (const name of ROLES) {
-      steps.push(this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name })));
+      steps.push(this.#toStep(buildCall("roleAdd", { name })));
       steps.push(this.#grant(name), this.#grant(name));
     }
     for (const [at, user] of USERS.entries())
-      steps.push(
-        this.#toStep(
-          buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role: ROLES[at] ?? "" }),
-        ),
-      );
-    steps.push(this.#toStep(buildCall("authEnable", rpc.encodeAuthEnableRequest, {})));
+      steps.push(this.#toStep(buildCall("userGrantRole", { user, role: ROLES[at] ?? "" })));
+    steps.push(this.#toStep(buildCall("authEnable", {})));
     for (const user of ["root", ...USERS]) steps.push({ type: "logIn", user, password: "p" });
     return [{ type: "endWatches" }, ...steps];
   }
@@ -361,18 +336,16 @@ export class Generator {
   #disableAuthSteps(): Step[] {
     return [
       { type: "endWatches" },
-      this.#toStep(buildCall("authStatus", rpc.encodeAuthStatusRequest, {}, "root")),
+      this.#toStep(buildCall("authStatus", {}, "root")),
       { type: "logIn", user: "root", password: "p" },
-      this.#toStep(buildCall("authDisable", rpc.encodeAuthDisableRequest, {}, "root")),
+      this.#toStep(buildCall("authDisable", {}, "root")),
     ];
   }
 
   #grant(name: string, user?: string): Step {
     const key = bytes(this.#pick(["a", "b", "b/", "\x00"]));
-    const perm = newPermission({ permType: this.#random.below(3), key, rangeEnd: this.#end() });
-    return this.#toStep(
-      buildCall("roleGrantPermission", rpc.encodeAuthRoleGrantPermissionRequest, { name, perm }, user),
-    );
+    const perm = { permType: this.#random.below(3) as Permission_Type, key, rangeEnd: this.#end() };
+    return this.#toStep(buildCall("roleGrantPermission", { name, perm }, user));
   }
 
   #auth(): Step {
@@ -384,55 +357,45 @@ export class Generator {
       case 0:
         return { type: "logIn", user, password };
       case 1: {
-        const options = this.#random.chance(0.2) ? newUserAddOptions({ noPassword: true }) : undefined;
-        const request = rpc.newAuthUserAddRequest({
+        const options = this.#random.chance(0.2) ? { noPassword: true } : undefined;
+        const request = {
           name: user,
           password: options === undefined ? password : "",
           options,
-        });
-        return this.#toStep(buildCall("userAdd", rpc.encodeAuthUserAddRequest, request, caller));
+        };
+        return this.#toStep(buildCall("userAdd", request, caller));
       }
       case 2:
-        return this.#toStep(buildCall("userGet", rpc.encodeAuthUserGetRequest, { name: user }, caller));
+        return this.#toStep(buildCall("userGet", { name: user }, caller));
       case 3:
-        return this.#toStep(buildCall("userList", rpc.encodeAuthUserListRequest, {}, caller));
+        return this.#toStep(buildCall("userList", {}, caller));
       case 4:
-        return this.#toStep(buildCall("userDelete", rpc.encodeAuthUserDeleteRequest, { name: user }, caller));
+        return this.#toStep(buildCall("userDelete", { name: user }, caller));
       case 5: {
-        const request = rpc.newAuthUserChangePasswordRequest({ name: user, password });
-        return this.#toStep(
-          buildCall("userChangePassword", rpc.encodeAuthUserChangePasswordRequest, request, caller),
-        );
+        const request = { name: user, password };
+        return this.#toStep(buildCall("userChangePassword", request, caller));
       }
       case 6:
-        return this.#toStep(
-          buildCall("userGrantRole", rpc.encodeAuthUserGrantRoleRequest, { user, role }, caller),
-        );
+        return this.#toStep(buildCall("userGrantRole", { user, role }, caller));
       case 7:
-        return this.#toStep(
-          buildCall("userRevokeRole", rpc.encodeAuthUserRevokeRoleRequest, { name: user, role }, caller),
-        );
+        return this.#toStep(buildCall("userRevokeRole", { name: user, role }, caller));
       case 8:
-        return this.#toStep(buildCall("roleAdd", rpc.encodeAuthRoleAddRequest, { name: role }, caller));
+        return this.#toStep(buildCall("roleAdd", { name: role }, caller));
       case 9:
-        return this.#toStep(buildCall("roleGet", rpc.encodeAuthRoleGetRequest, { role }, caller));
+        return this.#toStep(buildCall("roleGet", { role }, caller));
       case 10:
-        return this.#toStep(buildCall("roleList", rpc.encodeAuthRoleListRequest, {}, caller));
+        return this.#toStep(buildCall("roleList", {}, caller));
       case 11:
         return this.#grant(role, caller);
       case 12: {
         const key = bytes(this.#pick(["a", "b", "b/"]));
         const request = { role, key, rangeEnd: this.#end() };
-        return this.#toStep(
-          buildCall("roleRevokePermission", rpc.encodeAuthRoleRevokePermissionRequest, request, caller),
-        );
+        return this.#toStep(buildCall("roleRevokePermission", request, caller));
       }
       case 13:
-        return this.#toStep(buildCall("authStatus", rpc.encodeAuthStatusRequest, {}, caller));
+        return this.#toStep(buildCall("authStatus", {}, caller));
       default:
-        return this.#toStep(
-          buildCall("memberList", rpc.encodeMemberListRequest, { linearizable: true }, caller),
-        );
+        return this.#toStep(buildCall("memberList", { linearizable: true }, caller));
     }
   }
 }

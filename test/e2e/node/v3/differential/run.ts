@@ -2,14 +2,11 @@
  * Sends the same requests to two servers and stops at the first difference. It then shrinks the preceding requests to
  * those that reproduce it.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { unreachable } from "#lib/assert.ts";
-import {
-  decodeCompactionRequest,
-  encodeHashKVRequest,
-  type HashKVResponse,
-  newWatchRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { CompactionRequestSchema, type HashKVResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { formatEvents, getResponseRevision, toComparable } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
 import { buildCall, formatMessage } from "./rpcs.ts";
@@ -136,17 +133,18 @@ class Lockstep {
       case "ask":
       case "logIn": {
         const rpc = step.type === "ask" ? step.ask.rpc : "authenticate";
-        const [left, right] = await (rpc === "hashKv" ? this.#fetchHashes(step) : this.#sendToBoth(step));
-        if (rpc === "hashKv" && this.#isForgotten(left)) return getResponseRevision(left);
+        const [left, right] = await (rpc === "hashKV" ? this.#fetchHashes(step) : this.#sendToBoth(step));
+        if (rpc === "hashKV" && this.#isForgotten(left)) return getResponseRevision(left);
         this.#compare(describe(step), toComparable(left, rpc), toComparable(right, rpc));
         if (step.type === "ask" && rpc === "compact" && left.type === "answered")
-          this.#compactRevision = decodeCompactionRequest(step.ask.message).revision;
+          this.#compactRevision = toNumber(decodeMessage(CompactionRequestSchema, step.ask.message).revision);
         return getResponseRevision(left);
       }
       case "watch": {
         const [left, right] = this.#pair.servers;
         const pair = [left.watch(step.user), right.watch(step.user)] as const;
-        for (const watches of pair) watches.send(newWatchRequest({ createRequest: step.create }));
+        for (const watches of pair)
+          watches.send({ requestUnion: { case: "createRequest", value: step.create } });
         this.#watches.push({ text: describe(step), pair });
         await waitUntilEqual(pair, (responses) => responses.some(({ created }) => created));
         if (this.#watches.length >= WATCHES_MAX) await this.#endWatches();
@@ -198,7 +196,7 @@ class Lockstep {
   async finish(): Promise<void> {
     await this.#endWatches();
     await this.take({ type: "logIn", user: "root", password: "p" });
-    await this.take({ type: "ask", ask: buildCall("hashKv", encodeHashKVRequest, { revision: 0 }, "root") });
+    await this.take({ type: "ask", ask: buildCall("hashKV", {}, "root") });
   }
 
   close(): void {
@@ -225,7 +223,7 @@ class Lockstep {
 
 /** Returns the compact revision of a response to HashKV, or undefined for an error. */
 function getCompactRevision(reply: RpcReply): number | undefined {
-  return reply.type === "answered" ? (reply.message as HashKVResponse).compactRevision : undefined;
+  return reply.type === "answered" ? toNumber((reply.message as HashKVResponse).compactRevision) : undefined;
 }
 
 /** Waits until both sides are equal and complete, or the time runs out. */

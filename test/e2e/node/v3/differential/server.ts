@@ -1,17 +1,18 @@
 /** A gRPC client for one of the compared servers, which keeps its users' tokens. */
+
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import {
-  decodeLeaseKeepAliveResponse,
-  decodeWatchResponse,
-  encodeAuthenticateRequest,
-  encodeLeaseKeepAliveRequest,
-  encodeWatchRequest,
-  type LeaseKeepAliveRequest,
+  AuthenticateRequestSchema,
+  LeaseKeepAliveRequestSchema,
   type LeaseKeepAliveResponse,
-  newAuthenticateRequest,
-  type WatchRequest,
+  LeaseKeepAliveResponseSchema,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { RPCS, type RpcCall } from "./rpcs.ts";
 
 /** A response takes at most 7 s, so a later one counts as missing. */
@@ -22,6 +23,8 @@ const RECONNECT_MS = { "grpc.initial_reconnect_backoff_ms": 50, "grpc.max_reconn
 export type RpcReply =
   | { readonly type: "answered"; readonly message: object }
   | { readonly type: "refused"; readonly code: number; readonly text: string };
+
+type WatchRequest = MessageInitShape<typeof WatchRequestSchema>;
 
 const toBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 /** A Buffer would be serialised by its own `toJSON`. */
@@ -53,7 +56,7 @@ export class Server {
   }
 
   async call({ rpc, message, user }: RpcCall): Promise<RpcReply> {
-    const { path, decode } = RPCS[rpc];
+    const method = RPCS[rpc];
     return new Promise((resolve) => {
       const deadline = Date.now() + RESPONSE_TIMEOUT_MS;
       const done = (error: ServiceError | null, answer?: object): void => {
@@ -61,9 +64,9 @@ export class Server {
         else resolve({ type: "refused", code: error.code, text: error.details });
       };
       this.#client.makeUnaryRequest(
-        path,
+        getMethodPath(method),
         toBuffer,
-        (bytes) => decode(toPlainBytes(bytes)),
+        (bytes) => decodeMessage(method.output, toPlainBytes(bytes)),
         message,
         this.#metadata(user),
         { deadline },
@@ -74,7 +77,7 @@ export class Server {
 
   /** Gets a token for the user's later requests. After a failed login the old token stays. */
   async logIn(user: string, password: string): Promise<RpcReply> {
-    const message = encodeAuthenticateRequest(newAuthenticateRequest({ name: user, password }));
+    const message = encodeMessage(AuthenticateRequestSchema, { name: user, password });
     const answer = await this.call({ rpc: "authenticate", message, text: "", user: undefined });
     if (answer.type === "refused") return answer;
     const { token, ...rest } = answer.message as { token: string };
@@ -85,12 +88,12 @@ export class Server {
   /** Opens a watch stream. */
   watch(user: string | undefined): Watches {
     const path = "/etcdserverpb.Watch/Watch";
-    const encode = (message: WatchRequest): Buffer => Buffer.from(encodeWatchRequest(message));
+    const encode = (message: WatchRequest): Buffer => Buffer.from(encodeMessage(WatchRequestSchema, message));
     return new Watches(
       this.#client.makeBidiStreamRequest(
         path,
         encode,
-        (bytes: Buffer) => decodeWatchResponse(toPlainBytes(bytes)),
+        (bytes: Buffer) => decodeMessage(WatchResponseSchema, toPlainBytes(bytes)),
         this.#metadata(user),
       ),
     );
@@ -99,21 +102,21 @@ export class Server {
   /** Renews a lease once. @returns its TTL in seconds, 0 if it has expired, or undefined if the outcome is unknown. */
   async keepAlive(id: bigint, user: string): Promise<number | undefined> {
     const path = "/etcdserverpb.Lease/LeaseKeepAlive";
-    const encode = (request: LeaseKeepAliveRequest): Buffer =>
-      Buffer.from(encodeLeaseKeepAliveRequest(request));
+    const encode = (request: { ID: bigint }): Buffer =>
+      Buffer.from(encodeMessage(LeaseKeepAliveRequestSchema, request));
     const decode = (bytes: Buffer): LeaseKeepAliveResponse =>
-      decodeLeaseKeepAliveResponse(toPlainBytes(bytes));
+      decodeMessage(LeaseKeepAliveResponseSchema, toPlainBytes(bytes));
     const deadline = Date.now() + RESPONSE_TIMEOUT_MS;
     const metadata = this.#metadata(user);
     const stream = this.#client.makeBidiStreamRequest(path, encode, decode, metadata, { deadline });
     return new Promise((resolve) => {
-      stream.on("data", ({ ttl }: LeaseKeepAliveResponse) => {
-        resolve(ttl);
+      stream.on("data", ({ TTL }: LeaseKeepAliveResponse) => {
+        resolve(toNumber(TTL));
         stream.cancel();
       });
       stream.on("error", () => resolve(undefined));
       stream.on("end", () => resolve(undefined));
-      stream.write({ id });
+      stream.write({ ID: id });
     });
   }
 

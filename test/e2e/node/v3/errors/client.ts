@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 
 const PROTOS = join(import.meta.dirname, "../../../../../src/wire/proto");
 const FILES = ["rpc.proto", "lock.proto", "election.proto"];
@@ -71,7 +72,8 @@ export class RawClient {
     message: Message,
     { token }: Readonly<Record<string, string>>,
   ): Promise<string> {
-    const [url] = Object.entries(GATEWAY_ROUTES).find(([, { path }]) => path === `/${name}`) ?? [];
+    const [url] =
+      Object.entries(GATEWAY_ROUTES).find(([, method]) => getMethodPath(method) === `/${name}`) ?? [];
     const response = await fetch(`http://${this.#address}${url}`, {
       method: "POST",
       headers: token === undefined ? {} : { authorization: token },

@@ -14,18 +14,13 @@ import {
   buildRange,
   buildTxn,
   putOp,
+  txnOp,
 } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { loadSnapshot } from "#test/unit/etcd/state/support/v3-model.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
-import {
-  AlarmAction,
-  AlarmType,
-  CompareTarget,
-  decodeRangeResponse,
-  encodeRangeResponse,
-  newAuthUserAddRequest,
-  newRequestOp,
-} from "#wire/proto/gen/rpc.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { AlarmRequest_AlarmAction, AlarmType, Compare_CompareTarget } from "#wire/proto/gen/rpc_pb.ts";
 import { type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
 
 async function build(history: History, revision = 2e12) {
@@ -39,13 +34,16 @@ async function build(history: History, revision = 2e12) {
     revision,
   });
   const { kv, alarms } = openV3(loadSnapshot(readFileSync(join(target.dataDir, "member/snap/db"))));
-  const { kvs } = decodeRangeResponse(encodeRangeResponse(kv.range(buildRange("\0", "\0"))));
-  const keys = (kvs as KeyValue[]).map(({ key }) => decodeLatin1(key));
-  return { keys, leftIds, revision: kv.revision, alarms: alarms.get(AlarmType.none) };
+  const { kvs } = kv.range(buildRange("\0", "\0"));
+  const keys = kvs.map((stored) => decodeLatin1(decodeMessage(KeyValueSchema, stored).key));
+  return { keys, leftIds, revision: kv.revision, alarms: alarms.get(AlarmType.NONE) };
 }
 
 test("uncommitted transactions see the revisions that they would have seen in the old cluster", async () => {
-  const isThird = buildCompare("b", { target: CompareTarget.mod, modRevision: 3 });
+  const isThird = buildCompare("b", {
+    target: Compare_CompareTarget.MOD,
+    targetUnion: { case: "modRevision", value: 3n },
+  });
   const built = await build({
     applied: [{ put: buildPut("a") }],
     pending: [{ put: buildPut("b") }, { txn: buildTxn([putOp("c")], [isThird]) }],
@@ -59,7 +57,7 @@ test("a new cluster has no alarm and no unfinished join, but remembers who has l
     pending: [
       { put: buildPut(JOIN_RECORD_KEY) },
       { put: buildPut(LEFT_KEY, "a1") },
-      { alarm: { action: AlarmAction.activate, memberId: 1n, alarm: AlarmType.nospace } },
+      { alarm: { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: 1n, alarm: AlarmType.NOSPACE } },
       { put: buildPut("rejected for lack of space") },
     ],
   });
@@ -67,12 +65,12 @@ test("a new cluster has no alarm and no unfinished join, but remembers who has l
 });
 
 test("a build applies no transaction with a part that its user may not perform", async () => {
-  const perm = { permType: 1, key: utf8Encode("a"), rangeEnd: utf8Encode("b") };
-  const header = { id: 1n, username: "app", authRevision: 100 };
-  const nest = (key: string) => buildTxn([newRequestOp({ requestTxn: buildTxn([putOp(key)]) })]);
+  const perm = { permType: Permission_Type.WRITE, key: utf8Encode("a"), rangeEnd: utf8Encode("b") };
+  const header = { ID: 1n, username: "app", authRevision: 100n };
+  const nest = (key: string) => buildTxn([txnOp(buildTxn([putOp(key)]))]);
   const { keys } = await build({
     applied: [
-      ...["root", "app"].map((name) => ({ authUserAdd: newAuthUserAddRequest({ name }) })),
+      ...["root", "app"].map((name) => ({ authUserAdd: { name } })),
       { authUserGrantRole: { user: "root", role: "root" } },
       { authRoleAdd: { name: "writer" } },
       { authRoleGrantPermission: { name: "writer", perm } },

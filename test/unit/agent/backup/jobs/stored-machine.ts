@@ -1,4 +1,5 @@
 /** Data directories in etcd's format, with a log that a test writes entry by entry. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MachineDisk, type MachineDiskOptions } from "#agent/real-disk.ts";
@@ -13,7 +14,8 @@ import { type Entry, EntryType } from "#raft/message.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { applyEntry, type Request, takeSnapshot } from "#test/unit/etcd/state/support/v3-model.ts";
-import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const PEER_URLS = ["http://localhost:2380"];
@@ -34,7 +36,7 @@ export function toEntries(term: number, firstIndex: number, proposals: readonly 
   return proposals.map((proposal, at) => ({
     ...("data" in proposal
       ? proposal
-      : { type: EntryType.normal, data: encodeInternalRaftRequest(newInternalRaftRequest(proposal)) }),
+      : { type: EntryType.normal, data: encodeMessage(InternalRaftRequestSchema, proposal) }),
     term,
     index: firstIndex + at,
   }));

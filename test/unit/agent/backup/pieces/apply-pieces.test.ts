@@ -9,8 +9,9 @@ import { chooseListed, getAppliedPieces } from "#agent/rules/backups/restore-tar
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
-import { decodeLease, encodeLease, newLease } from "#wire/proto/gen/lease.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import { createDatabase } from "../jobs/stored-machine.ts";
 import { deleteEvent, KEYS, putEvent, StoredChains, toRecord } from "./stored-chain.ts";
 
@@ -32,7 +33,7 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
       since: 0,
       time: 0,
       revision: 0,
-      body: encodeLease(newLease({ id: -7n, ttl: 900 })),
+      body: encodeMessage(LeaseSchema, { ID: -7n, TTL: 900n }),
     }),
   ]);
   await stored.addPiece(backup, 6, 7, [
@@ -56,9 +57,11 @@ async function fetchUpTo(revision: number, keepsHistory: boolean) {
     revisions: Array.from(
       database.revisions(),
       ({ main, sub, isTombstone, value }) =>
-        `${main}.${sub} ${isTombstone ? "-" : ""}${decodeLatin1(decodeKeyValue(value).key)}`,
+        `${main}.${sub} ${isTombstone ? "-" : ""}${decodeLatin1(decodeMessage(KeyValueSchema, value).key)}`,
     ),
-    leases: database.values("lease").map((value) => `${decodeLease(value).id}: ${decodeLease(value).ttl} s`),
+    leases: database
+      .values("lease")
+      .map((value) => `${decodeMessage(LeaseSchema, value).ID}: ${decodeMessage(LeaseSchema, value).TTL} s`),
     guessedLeases,
   }));
 }

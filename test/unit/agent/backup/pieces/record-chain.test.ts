@@ -8,13 +8,14 @@ import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { decodeLease } from "#wire/proto/gen/lease.ts";
-import { encodeWatchResponse, Lease, newWatchResponse, type WatchRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
+import { Lease, type WatchRequest, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
 import { collectBytes } from "../memory-destination.ts";
 import { encodeEvents, putEvent, START } from "./stored-chain.ts";
 
-const COMPACTED = encodeWatchResponse(newWatchResponse({ canceled: true, compactRevision: 99 }));
+const COMPACTED = encodeMessage(WatchResponseSchema, { canceled: true, compactRevision: 99n });
 
 /** A response to send, an error with which the stream breaks, or something to wait for. */
 type Step = Uint8Array | RpcError | (() => Promise<unknown>);
@@ -22,11 +23,11 @@ type Step = Uint8Array | RpcError | (() => Promise<unknown>);
 /** Starts a chain at revision 10. The script must end it. */
 function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Promise.resolve()) {
   const seen = {
-    watchedFrom: [] as number[],
+    watchedFrom: [] as bigint[],
     pieces: [] as string[],
     progress: [] as ChainProgress[],
-    head: 10,
-    ttls: [] as number[],
+    head: 10n,
+    ttls: [] as bigint[],
     failingLookups: 0,
   };
   async function* respond(): AsyncGenerator<Uint8Array> {
@@ -36,18 +37,19 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
       else yield step;
     }
   }
-  const write = ({ createRequest }: WatchRequest): number =>
-    seen.watchedFrom.push(createRequest?.startRevision ?? 0);
+  const write = ({ requestUnion }: WatchRequest): void => {
+    if (requestUnion.case === "createRequest") seen.watchedFrom.push(requestUnion.value.startRevision);
+  };
   const member = {
     call: (method: unknown) =>
-      method === Lease.LeaseTimeToLive && seen.failingLookups-- > 0
+      method === Lease.method.leaseTimeToLive && seen.failingLookups-- > 0
         ? Promise.reject(new RpcError(Code.unavailable, "no leader"))
         : Promise.resolve({
-            header: { revision: seen.head, raftTerm: 2 },
-            raftAppliedIndex: 5,
-            grantedTtl: 30,
+            header: { revision: seen.head, raftTerm: 2n },
+            raftAppliedIndex: 5n,
+            grantedTTL: 30n,
           }),
-    stream: () => Promise.resolve(Object.assign(respond(), { write })),
+    stream: () => Promise.resolve({ write, readEncoded: respond }),
     close: () => undefined,
   } as unknown as MemberConnection;
   const recorder = new ChainRecorder(
@@ -60,7 +62,8 @@ function record(script: Step[], beforeStoring: () => Promise<unknown> = () => Pr
           await beforeStoring();
           const records = [...readRecords(await collectBytes(content))];
           const types = records.map(({ type }) => type);
-          for (const { type, body } of records) if (type === "lease") seen.ttls.push(decodeLease(body).ttl);
+          for (const { type, body } of records)
+            if (type === "lease") seen.ttls.push(decodeMessage(LeaseSchema, body).TTL);
           seen.pieces.push(`${firstRevision}-${revision}: ${[...new Set(types)].join(" ")}`);
         },
       },
@@ -82,7 +85,7 @@ test("an idle cluster gets no piece, but its backup is known to be complete", as
 
 test("a silent watch does not count as complete while the cluster has a later revision", async () => {
   const { seen, ended } = record([() => sleep(1500), COMPACTED]);
-  seen.head = 11;
+  seen.head = 11n;
   await expect(ended).rejects.toThrow("compacted");
   expect(seen.progress.at(-1)?.completeAt).toBe(START);
 });
@@ -101,16 +104,21 @@ test("a broken watch goes on at its last revision, and a failed piece is stored 
     failOnce,
   );
   await expect(ended).rejects.toThrow("compacted");
-  expect(seen).toMatchObject({ watchedFrom: [10, 11], pieces: ["11-11: events lease", "12-12: events"] });
+  expect(seen).toMatchObject({ watchedFrom: [10n, 11n], pieces: ["11-11: events lease", "12-12: events"] });
   expect(seen.progress).toContainEqual(expect.objectContaining({ problem: "cannot store a piece: denied" }));
 });
 
 test.for([
   ["a gap", encodeEvents(putEvent("a", 12), putEvent("a", 14)), "has sent revision 14 after 12"],
+  [
+    "the highest 64-bit revision",
+    encodeMessage(WatchResponseSchema, { events: [{ kv: { modRevision: 2n ** 63n - 1n } }] }),
+    `has sent revision ${Number.MAX_SAFE_INTEGER} after 11`,
+  ],
   ["a huge revision", messageTooLarge(2, 1), "the changes after revision 11 are too large"],
   [
     "a denial",
-    encodeWatchResponse(newWatchResponse({ canceled: true, cancelReason: "denied" })),
+    encodeMessage(WatchResponseSchema, { canceled: true, cancelReason: "denied" }),
     "watch: denied",
   ],
 ] as const)("%s ends the chain, but everything before it is stored", async ([, step, reason]) => {
@@ -136,5 +144,5 @@ test("a lease's lookup is repeated after a change of the leader", async () => {
   ]);
   seen.failingLookups = 1;
   await expect(ended).rejects.toThrow("compacted");
-  expect(seen.ttls).toEqual([30]);
+  expect(seen.ttls).toEqual([30n]);
 });

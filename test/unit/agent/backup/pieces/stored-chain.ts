@@ -1,4 +1,5 @@
 /** Backups and pieces that a test writes by hand. */
+import { create } from "@bufbuild/protobuf";
 import { createEncryptedFormat, deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import type { Destination } from "#agent/backup/destination.ts";
@@ -8,8 +9,9 @@ import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { withHash } from "#etcd/storage/snapshot-file.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { type Event, EventType, type KeyValue, newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
-import { encodeWatchResponse, newWatchResponse } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { type Event, Event_EventType, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 export const KEYS = deriveBackupKeys(new TokenKey("2".repeat(64)));
@@ -18,18 +20,24 @@ export const START = Date.parse("2026-01-31T08:00:00Z");
 /** Revision N arrives N seconds after START. */
 export const getArrival = (revision: number): number => START + 1000 * revision;
 
-export function putEvent(key: string, modRevision: number, more: Partial<KeyValue> = {}): Event {
-  const value = encodeLatin1(`${modRevision}`);
-  const fields = { key: encodeLatin1(key), value, modRevision, createRevision: modRevision, version: 1 };
-  return newEvent({ kv: newKeyValue({ ...fields, ...more }) });
+export function putEvent(
+  key: string,
+  revision: number,
+  more: Partial<Pick<KeyValue, "value" | "lease">> = {},
+): Event {
+  const modRevision = BigInt(revision);
+  const value = encodeLatin1(`${revision}`);
+  const fields = { key: encodeLatin1(key), value, modRevision, createRevision: modRevision, version: 1n };
+  return create(EventSchema, { kv: { ...fields, ...more } });
 }
 
-export function deleteEvent(key: string, modRevision: number): Event {
-  return newEvent({ type: EventType.delete, kv: newKeyValue({ key: encodeLatin1(key), modRevision }) });
+export function deleteEvent(key: string, revision: number): Event {
+  const kv = { key: encodeLatin1(key), modRevision: BigInt(revision) };
+  return create(EventSchema, { type: Event_EventType.DELETE, kv });
 }
 
-export function encodeEvents(...events: readonly Event[]): Uint8Array {
-  return encodeWatchResponse(newWatchResponse({ events }));
+export function encodeEvents(...events: Event[]): Uint8Array {
+  return encodeMessage(WatchResponseSchema, { events });
 }
 
 /** Returns the record of one response, whose last revision is `revision`. */

@@ -5,7 +5,7 @@ import { readData } from "#agent/member/data/read-data.ts";
 import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
 import { createDatabase, OLD_MEMBER, storeMember } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { AlarmAction, AlarmType } from "#wire/proto/gen/rpc.ts";
+import { AlarmRequest_AlarmAction, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 
 test("an inspection finds the last uncommitted entry, and the database's revision and departed members", async () => {
   const { location } = await storeMember({
@@ -27,7 +27,7 @@ test("an entry counts if it has reached the database before the log", async () =
 
 test("a CORRUPT alarm counts as damage only for the member that it names", async () => {
   const findDamage = async (memberId: bigint): Promise<string | undefined> => {
-    const alarm = { action: AlarmAction.activate, memberId, alarm: AlarmType.corrupt };
+    const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: memberId, alarm: AlarmType.CORRUPT };
     return inspectData((await storeMember({ applied: [{ alarm }] })).location)?.damage;
   };
   expect(await findDamage(OLD_MEMBER.id)).toContain("CORRUPT");

@@ -102,7 +102,7 @@ test("the members include uncommitted changes, but not rejected or overwritten o
       addLearner(2n),
       {
         clusterMemberAttrSet: {
-          memberId: 1n,
+          memberID: 1n,
           memberAttributes: { name: "m1", clientUrls: ["http://m1:2379"] },
         },
       },

@@ -1,26 +1,28 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { AuthStore } from "#etcd/state/auth/auth-store.ts";
 import { NOBODY } from "#etcd/state/auth/caller.ts";
 import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { encodeUser, newUser, PermissionType } from "#wire/proto/gen/auth.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { Permission_Type, UserSchema } from "#wire/proto/gen/auth_pb.ts";
 import {
-  newAuthRoleGrantPermissionRequest,
-  newAuthRoleRevokePermissionRequest,
-  newAuthUserAddRequest,
-  newAuthUserChangePasswordRequest,
-} from "#wire/proto/gen/rpc.ts";
+  AuthRoleGrantPermissionRequestSchema,
+  AuthRoleRevokePermissionRequestSchema,
+  AuthUserAddRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
-const { read, write, readwrite } = PermissionType;
+const { READ: read, WRITE: write, READWRITE: readwrite } = Permission_Type;
 const HASH = Buffer.from("$2a$10$hash").toString("base64");
 
 interface Store {
   readonly auth: AuthStore;
   readonly backend: MemoryBackend;
   readonly add: (name: string, noPassword?: boolean) => void;
-  readonly grant: (role: string, permType: number, key: string, rangeEnd?: string) => void;
+  readonly grant: (role: string, permType: Permission_Type, key: string, rangeEnd?: string) => void;
 }
 
 function openStore(backend: MemoryBackend, tokens: SimpleTokens | undefined = new SimpleTokens(1000)): Store {
@@ -29,11 +31,11 @@ function openStore(backend: MemoryBackend, tokens: SimpleTokens | undefined = ne
     auth,
     backend,
     add: (name, noPassword = false) => {
-      auth.addUser(newAuthUserAddRequest({ name, hashedPassword: HASH, options: { noPassword } }));
+      auth.addUser(create(AuthUserAddRequestSchema, { name, hashedPassword: HASH, options: { noPassword } }));
     },
     grant: (name, permType, key, rangeEnd = "") => {
       const perm = { permType, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) };
-      auth.grantPermission(newAuthRoleGrantPermissionRequest({ name, perm }));
+      auth.grantPermission(create(AuthRoleGrantPermissionRequestSchema, { name, perm }));
     },
   };
 }
@@ -96,7 +98,7 @@ test("enabling auth requires a root user with the root role; only disabling rais
 
 test("users are stored in etcd's format, always with options and with sorted roles", () => {
   const { auth, backend, add } = store();
-  auth.addUser(newAuthUserAddRequest({ name: "bob", hashedPassword: HASH }));
+  auth.addUser(create(AuthUserAddRequestSchema, { name: "bob", hashedPassword: HASH }));
   add("cät", true);
   auth.addRole("zebra");
   auth.addRole("ant");
@@ -134,14 +136,20 @@ test("invalid user and role operations fail with etcd's errors and keep the auth
     [() => add(""), RPC_ERRORS.userEmpty],
     [() => add("alice"), RPC_ERRORS.userAlreadyExist],
     [
-      () => auth.addUser(newAuthUserAddRequest({ name: "x", hashedPassword: "%%%" })),
+      () => auth.addUser(create(AuthUserAddRequestSchema, { name: "x", hashedPassword: "%%%" })),
       RPC_ERRORS.noPasswordUser,
     ],
     [() => auth.deleteUser("root"), RPC_ERRORS.invalidAuthManagement],
     [() => auth.deleteUser("x"), RPC_ERRORS.userNotFound],
-    [() => auth.changePassword(newAuthUserChangePasswordRequest({ name: "x" })), RPC_ERRORS.userNotFound],
     [
-      () => auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: "%%%" })),
+      () => auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "x" })),
+      RPC_ERRORS.userNotFound,
+    ],
+    [
+      () =>
+        auth.changePassword(
+          create(AuthUserChangePasswordRequestSchema, { name: "alice", hashedPassword: "%%%" }),
+        ),
       RPC_ERRORS.noPasswordUser,
     ],
     [() => auth.grantRole("x", "reader"), RPC_ERRORS.userNotFound],
@@ -154,16 +162,21 @@ test("invalid user and role operations fail with etcd's errors and keep the auth
     [() => auth.deleteRole("root"), RPC_ERRORS.invalidAuthManagement],
     [() => auth.deleteRole("x"), RPC_ERRORS.roleNotFound],
     [
-      () => auth.grantPermission(newAuthRoleGrantPermissionRequest({ name: "reader" })),
+      () => auth.grantPermission(create(AuthRoleGrantPermissionRequestSchema, { name: "reader" })),
       RPC_ERRORS.permissionNotGiven,
     ],
     [() => grant("reader", read, "b", "a"), RPC_ERRORS.invalidAuthManagement],
     [() => grant("reader", read, ""), RPC_ERRORS.invalidAuthManagement],
     [() => grant("x", read, "a"), RPC_ERRORS.roleNotFound],
-    [() => auth.revokePermission(newAuthRoleRevokePermissionRequest({ role: "x" })), RPC_ERRORS.roleNotFound],
+    [
+      () => auth.revokePermission(create(AuthRoleRevokePermissionRequestSchema, { role: "x" })),
+      RPC_ERRORS.roleNotFound,
+    ],
     [
       () =>
-        auth.revokePermission(newAuthRoleRevokePermissionRequest({ role: "reader", key: encodeLatin1("a") })),
+        auth.revokePermission(
+          create(AuthRoleRevokePermissionRequestSchema, { role: "reader", key: encodeLatin1("a") }),
+        ),
       RPC_ERRORS.permissionNotGranted,
     ],
     [() => auth.getUserRoles("x"), RPC_ERRORS.userNotFound],
@@ -224,7 +237,11 @@ test("permissions are sorted by key, and a grant can replace only a key's first 
     ],
   ]);
   auth.revokePermission(
-    newAuthRoleRevokePermissionRequest({ role: "r", key: encodeLatin1("k"), rangeEnd: encodeLatin1("m") }),
+    create(AuthRoleRevokePermissionRequestSchema, {
+      role: "r",
+      key: encodeLatin1("k"),
+      rangeEnd: encodeLatin1("m"),
+    }),
   );
   expect(listPermissions()).toEqual([
     [write, "b-"],
@@ -235,14 +252,14 @@ test("permissions are sorted by key, and a grant can replace only a key's first 
 test("a plain password from etcd 3.4 is hashed, a hash is kept, and a no-password user gets none", () => {
   const { auth, add } = createEnabledStore();
   const getHash = (name: string): string => auth.getPasswordHash(name).hash;
-  auth.addUser(newAuthUserAddRequest({ name: "old", password: "secret" }));
-  auth.addUser(newAuthUserAddRequest({ name: "both", password: "secret", hashedPassword: HASH }));
-  auth.addUser(newAuthUserAddRequest({ name: "empty" }));
+  auth.addUser(create(AuthUserAddRequestSchema, { name: "old", password: "secret" }));
+  auth.addUser(create(AuthUserAddRequestSchema, { name: "both", password: "secret", hashedPassword: HASH }));
+  auth.addUser(create(AuthUserAddRequestSchema, { name: "empty" }));
   expect([getHash("old"), getHash("both"), getHash("empty")]).toEqual(["hash of secret", "$2a$10$hash", ""]);
-  auth.changePassword(newAuthUserChangePasswordRequest({ name: "both", password: "other" }));
+  auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "both", password: "other" }));
   expect(getHash("both")).toBe("hash of other");
   add("none", true);
-  auth.changePassword(newAuthUserChangePasswordRequest({ name: "none", password: "secret" }));
+  auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "none", password: "secret" }));
   expect(() => getHash("none")).toThrow(RPC_ERRORS.noPasswordUser);
   expect(() => getHash("x")).toThrow(RPC_ERRORS.authFailed);
   auth.disable();
@@ -264,7 +281,7 @@ test("a token is valid until it idles out, its user is changed or deleted, or au
     expect(() => auth.authenticate(name, "p", 1, 0)).toThrow(RPC_ERRORS.authFailed);
   expect(() => auth.resolveToken("AbC.17", 1000)).toThrow(RPC_ERRORS.invalidAuthToken);
   auth.authenticate("alice", "D", 18, 0);
-  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: HASH }));
+  auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "alice", hashedPassword: HASH }));
   expect(() => auth.resolveToken("D.18", 0)).toThrow(RPC_ERRORS.invalidAuthToken);
   auth.authenticate("alice", "E", 19, 0);
   auth.deleteUser("alice");
@@ -356,7 +373,7 @@ test("a grant narrows the same permission as in etcd, among 13 with equal keys",
 
 const revokeFromReader = (auth: AuthStore, key: string, rangeEnd: string): void =>
   auth.revokePermission(
-    newAuthRoleRevokePermissionRequest({
+    create(AuthRoleRevokePermissionRequestSchema, {
       role: "reader",
       key: encodeLatin1(key),
       rangeEnd: encodeLatin1(rangeEnd),
@@ -383,7 +400,7 @@ test.for<[string, (made: Store) => void]>([
 test("a password change outdates the callers who logged in before it, and survives a restart", () => {
   const { auth, backend } = createEnabledStore();
   const before = auth.createCaller("alice");
-  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", password: "new" }));
+  auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "alice", password: "new" }));
   expect(() => auth.checkKey(before, "read", "b")).toThrow(RPC_ERRORS.authOldRevision);
   expect(openStore(backend).auth.getPasswordHash("alice")).toEqual({
     hash: "hash of new",
@@ -451,7 +468,7 @@ test("hasToken is true only for a simple token that was assigned and has not exp
 test("users can be changed and auth can be disabled on a member that uses JWTs", () => {
   const auth = new AuthStore(createEnabledStore().backend, { tokens: undefined, hashPassword: () => "" });
   expect(auth.hasToken("A.1", 0)).toBe(false);
-  auth.changePassword(newAuthUserChangePasswordRequest({ name: "alice", hashedPassword: HASH }));
+  auth.changePassword(create(AuthUserChangePasswordRequestSchema, { name: "alice", hashedPassword: HASH }));
   auth.deleteUser("alice");
   auth.disable();
   expect([auth.userNames, auth.isEnabled]).toEqual([["root"], false]);
@@ -476,7 +493,7 @@ test("a user that an old etcd stored without options logs in with a password", (
   backend.put(
     "authUsers",
     "old",
-    encodeUser(newUser({ name: encodeLatin1("old"), password: encodeLatin1("hash") })),
+    encodeMessage(UserSchema, { name: encodeLatin1("old"), password: encodeLatin1("hash") }),
   );
   expect(openStore(backend).auth.getPasswordHash("old").hash).toBe("hash");
 });

@@ -124,6 +124,11 @@ test("a JWT with missing or mistyped claims is rejected", async () => {
     username: "alice",
     authRevision: 3,
   });
+  for (const [revision, authRevision] of [
+    [-1, 0],
+    [1e30, Number.MAX_SAFE_INTEGER],
+  ])
+    expect(await tokens.resolveToken(sign({ username: "alice", revision }))).toMatchObject({ authRevision });
   for (const claims of [
     { username: 1, revision: 3 },
     { username: "alice", revision: "3" },

@@ -1,9 +1,11 @@
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Lessor, type LessorOptions } from "#etcd/state/lease/lessor.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { LeaseCheckpointSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
@@ -17,6 +19,8 @@ function primary(options = OPTIONS, backend = new MemoryBackend()): Lessor {
   lessor.promote(0, 0);
   return lessor;
 }
+
+const checkpoint = (ID: bigint, remainingTTL: bigint) => create(LeaseCheckpointSchema, { ID, remainingTTL });
 
 test("a grant raises a TTL to the minimum, and rejects an excessive TTL or a duplicate or zero id", () => {
   const lessor = createLessor();
@@ -157,10 +161,10 @@ test("a new leader resumes from a lease's checkpointed TTL, until a renewal clea
   lessor.grant(1n, 1000, 0);
   lessor.grant(2n, 300, 0);
   expect(lessor.takeCheckpoints(299_999)).toEqual([]);
-  expect(lessor.takeCheckpoints(300_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([checkpoint(1n, 700n)]);
   // The checkpoint was lost, and the next one is only due after another interval.
   expect(lessor.takeCheckpoints(599_999)).toEqual([]);
-  expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 400 }]);
+  expect(lessor.takeCheckpoints(600_000)).toEqual([checkpoint(1n, 400n)]);
   lessor.checkpoint(1n, 400, 600_000);
   lessor.checkpoint(7n, 400, 600_000);
   expect(lessor.renew(1n, 610_000)).toEqual({ type: "checkpointed" });
@@ -169,7 +173,7 @@ test("a new leader resumes from a lease's checkpointed TTL, until a renewal clea
   expect(lessor.timeToLive(1n, 700_000)).toEqual({ ttl: 401, grantedTtl: 1000 });
   lessor.checkpoint(1n, 0, 700_000);
   expect(lessor.renew(1n, 700_000)).toEqual({ type: "renewed", ttl: 1000 });
-  expect(lessor.takeCheckpoints(1_000_500)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  expect(lessor.takeCheckpoints(1_000_500)).toEqual([checkpoint(1n, 700n)]);
 });
 
 test("a recently renewed lease is not checkpointed until the next interval", () => {
@@ -177,7 +181,7 @@ test("a recently renewed lease is not checkpointed until the next interval", () 
   lessor.grant(1n, 1000, 0);
   lessor.renew(1n, 299_999);
   expect(lessor.takeCheckpoints(300_000)).toEqual([]);
-  expect(lessor.takeCheckpoints(600_000)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  expect(lessor.takeCheckpoints(600_000)).toEqual([checkpoint(1n, 700n)]);
 });
 
 test("a lease is not renewed while a checkpoint is in flight, because a new leader would use it", () => {
@@ -191,7 +195,7 @@ test("a lease is not renewed while a checkpoint is in flight, because a new lead
   expect(lessor.renew(1n, 600_002)).toEqual({ type: "checkpointed" });
   lessor.checkpoint(1n, 0, 600_003);
   expect(lessor.renew(1n, 600_003)).toEqual({ type: "renewed", ttl: 1000 });
-  expect(lessor.takeCheckpoints(900_003)).toEqual([{ id: 1n, remainingTtl: 700 }]);
+  expect(lessor.takeCheckpoints(900_003)).toEqual([checkpoint(1n, 700n)]);
   // A checkpoint from this member's earlier leadership is applied by now, or lost.
   lessor.demote();
   lessor.promote(900_004, 0);
@@ -263,10 +267,7 @@ test("only the current leader takes checkpoints, and a new leader starts after o
   expect(lessor.timeToLive(1n, 300_000)?.ttl).toBe(Number.MAX_SAFE_INTEGER);
   lessor.promote(400_000, 0);
   expect(lessor.takeCheckpoints(699_999)).toEqual([]);
-  expect(lessor.takeCheckpoints(700_000)).toEqual([
-    { id: 2n, remainingTtl: 600 },
-    { id: 1n, remainingTtl: 700 },
-  ]);
+  expect(lessor.takeCheckpoints(700_000)).toEqual([checkpoint(2n, 600n), checkpoint(1n, 700n)]);
 });
 
 test("no checkpoint is taken if checkpoints are off, or for a lease that has expired or was revoked", () => {
@@ -286,8 +287,8 @@ test("a lease whose checkpoint was just applied does not delay the checkpoints o
   lessor.grant(1n, 1000, 0);
   lessor.grant(2n, 1000, 0);
   lessor.checkpoint(1n, 900, 100_000);
-  expect(lessor.takeCheckpoints(300_000)).toEqual([{ id: 2n, remainingTtl: 700 }]);
-  expect(lessor.takeCheckpoints(400_000)).toEqual([{ id: 1n, remainingTtl: 600 }]);
+  expect(lessor.takeCheckpoints(300_000)).toEqual([checkpoint(2n, 700n)]);
+  expect(lessor.takeCheckpoints(400_000)).toEqual([checkpoint(1n, 600n)]);
 });
 
 test("a lease cannot be renewed from the moment it expires", () => {

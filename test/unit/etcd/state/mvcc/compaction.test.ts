@@ -62,7 +62,7 @@ describe("the compact revision", () => {
   test("may be 0 once, before any other compaction", () => {
     const space = openWithHistory(new MemoryBackend());
     expect(space.compactRevision).toBe(NEVER_COMPACTED);
-    expect(space.compact(0).header?.revision).toBe(7);
+    expect(space.compact(0).header?.revision).toBe(7n);
     expect(() => space.compact(0)).toThrow(RPC_ERRORS.compacted);
     finish(space);
     expect(space.finishedCompactRevision).toBe(0);
@@ -97,7 +97,7 @@ describe("compaction markers in the backend", () => {
     openWithHistory(backend).compact(5);
     const restarted = open(backend);
     expect([restarted.compactRevision, restarted.finishedCompactRevision]).toEqual([5, NEVER_COMPACTED]);
-    expect(() => restarted.range(buildRange("a", "", { revision: 4 }))).toThrow(RPC_ERRORS.compacted);
+    expect(() => restarted.range(buildRange("a", "", { revision: 4n }))).toThrow(RPC_ERRORS.compacted);
     finish(restarted);
     expect(formatRevisions(backend)).toBe("5 6t 7");
     expect(readMarker(backend, "finishedCompactRev")).toBe(5);

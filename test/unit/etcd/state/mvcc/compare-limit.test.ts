@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { estimatePutMs, estimateTxnMs } from "#etcd/state/mvcc/compare-limit.ts";
-import { type Compare, CompareTarget, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { type Compare, Compare_CompareTarget, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { buildCompare, buildDelete, buildPut, buildTxn, putOp, rangeOp, txnOp } from "./support/requests.ts";
 
-const { version, value, lease } = CompareTarget;
+const { VERSION: version, VALUE: value, LEASE: lease } = Compare_CompareTarget;
 const FIRST = formatNumberedKey(0);
 
 const repeat = (times: number, compare: Compare): TxnRequest =>
@@ -12,7 +12,7 @@ const repeat = (times: number, compare: Compare): TxnRequest =>
     [],
     Array.from({ length: times }, () => compare),
   );
-const compareAll = (times: number, target: number): TxnRequest =>
+const compareAll = (times: number, target: Compare_CompareTarget): TxnRequest =>
   repeat(times, buildCompare("\0", { target }, "\0"));
 
 describe("the limit on a transaction's conditions", () => {

@@ -6,7 +6,8 @@ import { NEVER_COMPACTED } from "#etcd/state/mvcc/key-store.ts";
 import { encodeRevisionKey } from "#etcd/storage/revision-key.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { buildDelete, buildPut, buildRange } from "./support/requests.ts";
@@ -45,8 +46,8 @@ describe("a put outside a transaction", () => {
     request.key.fill(0);
     request.value.fill(0);
     const [stored] = backend.revisions(0);
-    expect(decodeKeyValue(stored?.value ?? new Uint8Array(0))).toMatchObject(
-      decodeKeyValue(encodeAsStored("key", "value") ?? new Uint8Array(0)),
+    expect(decodeMessage(KeyValueSchema, stored?.value ?? new Uint8Array(0))).toMatchObject(
+      decodeMessage(KeyValueSchema, encodeAsStored("key", "value") ?? new Uint8Array(0)),
     );
   });
 });
@@ -127,8 +128,8 @@ test("the marker revision of `snapshot restore --bump-revision` is not visible a
   const space = runToEnd(KeySpace.openInSteps(backend, leases()));
   expect([space.revision, space.compactRevision]).toEqual([1002, 1002]);
   while (space.compactSlice());
-  expect(space.range(buildRange("\0", "\0")).count).toBe(1);
-  expect(space.put(buildPut("a")).header?.revision).toBe(1003);
+  expect(space.range(buildRange("\0", "\0")).count).toBe(1n);
+  expect(space.put(buildPut("a")).header?.revision).toBe(1003n);
 });
 
 test("a range throws if the backend lacks a revision that the index has", () => {

@@ -1,14 +1,15 @@
 import { expect, test } from "vitest";
 import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { PART_BYTES, RangeCursor } from "#etcd/state/mvcc/range-cursor.ts";
-import type { RangeRequest, RangeResponse } from "#wire/proto/gen/rpc.ts";
+import type { RangeResult } from "#wire/proto/gen/results_pb.ts";
+import { type RangeRequest, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
-import { buildDelete, buildPut, buildRange } from "./support/requests.ts";
+import { buildDelete, buildPut, buildRange, type Fields } from "./support/requests.ts";
 
-function readParts(space: KeySpace, request: RangeRequest, afterPart = (): void => {}): RangeResponse[] {
+function readParts(space: KeySpace, request: RangeRequest, afterPart = (): void => {}): RangeResult[] {
   const cursor = new RangeCursor(request);
-  const parts: RangeResponse[] = [];
+  const parts: RangeResult[] = [];
   while (parts.at(-1)?.header === undefined) {
     expect(parts.length).toBeLessThan(100);
     parts.push(space.readNextPart(cursor));
@@ -17,15 +18,15 @@ function readParts(space: KeySpace, request: RangeRequest, afterPart = (): void 
   return parts;
 }
 
-const all = (more: Partial<RangeRequest> = {}): RangeRequest => buildRange("\0", "\0", more);
+const all = (more: Fields<typeof RangeRequestSchema> = {}): RangeRequest => buildRange("\0", "\0", more);
 
 test.for<[string, RangeRequest]>([
   ["all keys", all()],
   ["a bounded range", buildRange(formatNumberedKey(3), formatNumberedKey(30))],
   ["a single key", buildRange(formatNumberedKey(3))],
-  ["a limit", all({ limit: 15 })],
-  ["a limit that equals the count", all({ limit: 35 })],
-  ["an old revision", all({ revision: 25 })],
+  ["a limit", all({ limit: 15n })],
+  ["a limit that equals the count", all({ limit: 35n })],
+  ["an old revision", all({ revision: 25n })],
   ["countOnly", all({ countOnly: true })],
   ["keysOnly", all({ keysOnly: true })],
 ])("a cursor's parts add up to the plain range for %s, despite writes between them", ([, request]) => {
@@ -56,7 +57,7 @@ test("a cursor's part ends when its values reach the byte limit", () => {
 
 test("a cursor's parts double up to 1,000 values, and even a count takes several parts for many keys", () => {
   const space = createFilledKeySpace(10_500);
-  const lengths = readParts(space, all({ limit: 3500 })).map(({ kvs }) => kvs.length);
+  const lengths = readParts(space, all({ limit: 3500n })).map(({ kvs }) => kvs.length);
   expect(lengths).toEqual([10, 20, 40, 80, 160, 320, 640, 1000, 1000, 230]);
-  expect(readParts(space, all({ countOnly: true })).map(({ count }) => count)).toEqual([0, 10_500]);
+  expect(readParts(space, all({ countOnly: true })).map(({ count }) => count)).toEqual([0n, 10_500n]);
 });

@@ -1,7 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { RESPONSE_BYTES_MAX } from "#etcd/state/mvcc/range-size.ts";
-import { type RangeRequest, type RequestOp, SortOrder, SortTarget } from "#wire/proto/gen/rpc.ts";
+import {
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
+  type RequestOp,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import {
   buildCompare,
@@ -10,6 +15,7 @@ import {
   buildRange,
   buildTxn,
   deleteOp,
+  type Fields,
   putOp,
   rangeOp,
   txnOp,
@@ -26,42 +32,50 @@ function fill(): KeySpace {
   return space;
 }
 
-const all = (more: Partial<RangeRequest> = {}): RequestOp => rangeOp("\0", "\0", more);
+const all = (more: Fields<typeof RangeRequestSchema> = {}): RequestOp => rangeOp("\0", "\0", more);
 
 describe("the estimate of a response's memory", () => {
   const space = fill();
-  const estimate = (op: RequestOp): number => space.startSizeEstimate().addOp(op).bytes;
+  const estimate = (op: RequestOp): number => space.startSizeEstimate().addOp(op.request).bytes;
 
   test.for<[string, RequestOp, number]>([
     ["the value of a single key", rangeOp("b"), 2],
     ["nothing for a deleted key", rangeOp("a"), 0],
     ["nothing for an unknown key", rangeOp("x"), 0],
     ["the values of a range", rangeOp("a", "d"), 10],
-    ["the values at an old revision", all({ revision: 3 }), 3],
+    ["the values at an old revision", all({ revision: 3n }), 3],
     ["no value for countOnly", all({ countOnly: true }), 0],
     ["no value for keysOnly", all({ keysOnly: true }), 0],
-    ["only the first keys for a limit", all({ limit: 1 }), 2],
-    ["all keys for a limit that is not reached", all({ limit: 5 }), 14],
-    ["all keys for a negative limit", all({ limit: -1 }), 14],
-    ["the largest value for a limit in descending order", all({ limit: 1, sortOrder: SortOrder.descend }), 8],
+    ["only the first keys for a limit", all({ limit: 1n }), 2],
+    ["all keys for a limit that is not reached", all({ limit: 5n }), 14],
+    ["all keys for a negative limit", all({ limit: -1n }), 14],
+    [
+      "the largest value for a limit in descending order",
+      all({ limit: 1n, sortOrder: RangeRequest_SortOrder.DESCEND }),
+      8,
+    ],
     [
       "the largest value for a limit with another sort target",
-      all({ limit: 1, sortTarget: SortTarget.mod }),
+      all({ limit: 1n, sortTarget: RangeRequest_SortTarget.MOD }),
       8,
     ],
     [
       "the largest value for a limit with a minimum create revision",
-      all({ limit: 1, minCreateRevision: 4 }),
+      all({ limit: 1n, minCreateRevision: 4n }),
       8,
     ],
     [
       "the largest value for a limit with a maximum create revision",
-      all({ limit: 1, maxCreateRevision: 4 }),
+      all({ limit: 1n, maxCreateRevision: 4n }),
       8,
     ],
-    ["every value for a sort by value", all({ limit: 1, keysOnly: true, sortTarget: SortTarget.value }), 14],
-    ["only the keys from a minimum mod revision", all({ minModRevision: 4 }), 12],
-    ["only the keys up to a maximum mod revision", all({ maxModRevision: 4 }), 10],
+    [
+      "every value for a sort by value",
+      all({ limit: 1n, keysOnly: true, sortTarget: RangeRequest_SortTarget.VALUE }),
+      14,
+    ],
+    ["only the keys from a minimum mod revision", all({ minModRevision: 4n }), 12],
+    ["only the keys up to a maximum mod revision", all({ maxModRevision: 4n }), 10],
     ["nothing for a plain put", putOp("c"), 0],
     ["the previous value of a put", putOp("c", "", { prevKv: true }), 8],
     ["the value that a put keeps", putOp("c", "", { ignoreValue: true }), 8],
@@ -107,7 +121,7 @@ describe("the estimate of a response's memory", () => {
   test("is at least the length of the keys for keysOnly", () => {
     const long = createFilledKeySpace(0);
     long.put(buildPut("k".repeat(UNIT)));
-    expect(long.startSizeEstimate().addOp(all({ keysOnly: true })).bytes).toBeGreaterThan(UNIT);
+    expect(long.startSizeEstimate().addOp(all({ keysOnly: true }).request).bytes).toBeGreaterThan(UNIT);
   });
 
   test("equals the limit if there are too many keys to visit", () => {

@@ -6,28 +6,35 @@ import { RESPONSE_TOO_LARGE } from "#etcd/state/mvcc/range-size.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
 import {
-  encodeRangeResponse,
-  newRangeResponse,
-  type RangeRequest,
-  type RangeResponse,
-  SortOrder,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
-import { buildDelete, buildPut, buildRange, buildTxn, putOp } from "./support/requests.ts";
+import {
+  buildDelete,
+  buildPut,
+  buildRange,
+  buildTxn,
+  type Fields,
+  putOp,
+  unknownEnum,
+} from "./support/requests.ts";
 
 function keySpace(): KeySpace {
   return runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set())));
 }
 
 /** Formats a response as `a=1 b=2 of 5 more @7`: the pairs, the count, the `more` flag and the header's revision. */
-function formatResponse({ kvs, count, more, header }: RangeResponse): string {
+function formatResponse({ kvs, count, more, header }: RangeResult): string {
   const items = kvs.map((kv) => {
-    const { key, value } = "encoded" in kv ? decodeKeyValue(kv.encoded) : kv;
+    const { key, value } = decodeMessage(KeyValueSchema, kv);
     return `${decodeLatin1(key)}=${decodeLatin1(value)}`;
   });
   return [...items, "of", String(count), ...(more ? ["more"] : []), `@${header?.revision}`].join(" ");
@@ -54,7 +61,7 @@ function filled(): KeySpace {
 const ALL = ["\0", "\0"] as const;
 const readRange = (
   space: KeySpace,
-  more: Partial<RangeRequest> = {},
+  more: Fields<typeof RangeRequestSchema> = {},
   [key, end] = ALL as readonly [string, string],
 ): string => formatResponse(space.range(buildRange(key, end, more)));
 
@@ -78,20 +85,20 @@ describe("a range's bounds", () => {
 describe("a range's revision", () => {
   test("0 or less means the current revision, which the header always reports", () => {
     const space = filled();
-    expect(readRange(space, { revision: 0 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(readRange(space, { revision: -5 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(readRange(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
-    expect(readRange(space, { revision: 1 })).toBe("of 0 @7");
-    expect(readRange(space, { revision: 5, countOnly: true })).toBe("of 4 @7");
+    expect(readRange(space, { revision: 0n })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { revision: -5n })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { revision: 5n })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+    expect(readRange(space, { revision: 1n })).toBe("of 0 @7");
+    expect(readRange(space, { revision: 5n, countOnly: true })).toBe("of 4 @7");
   });
 
   test("is rejected if it is in the future or below the compact revision", () => {
     const space = filled();
-    expect(() => readRange(space, { revision: 8 })).toThrow(RPC_ERRORS.futureRevision);
+    expect(() => readRange(space, { revision: 8n })).toThrow(RPC_ERRORS.futureRevision);
     space.compact(5);
-    expect(() => readRange(space, { revision: 4 })).toThrow(RPC_ERRORS.compacted);
-    expect(() => readRange(space, { revision: 4 }, ["x", ""])).toThrow(RPC_ERRORS.compacted);
-    expect(readRange(space, { revision: 5 })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
+    expect(() => readRange(space, { revision: 4n })).toThrow(RPC_ERRORS.compacted);
+    expect(() => readRange(space, { revision: 4n }, ["x", ""])).toThrow(RPC_ERRORS.compacted);
+    expect(readRange(space, { revision: 5n })).toBe("a=4 b=3 c=2 d=1 of 4 @7");
   });
 });
 
@@ -99,26 +106,26 @@ describe("a range's limit and filters", () => {
   const space = filled();
 
   test("a limit sets `more`, and the count still includes all keys", () => {
-    expect(readRange(space, { limit: 2 })).toBe("b=3 c=0 of 3 more @7");
-    expect(readRange(space, { limit: 3 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(readRange(space, { limit: -1 })).toBe("b=3 c=0 d=1 of 3 @7");
-    expect(readRange(space, { limit: 1, revision: 5 })).toBe("a=4 of 4 more @7");
+    expect(readRange(space, { limit: 2n })).toBe("b=3 c=0 of 3 more @7");
+    expect(readRange(space, { limit: 3n })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { limit: -1n })).toBe("b=3 c=0 d=1 of 3 @7");
+    expect(readRange(space, { limit: 1n, revision: 5n })).toBe("a=4 of 4 more @7");
   });
 
   test("the count is taken before the filters, the limit after them", () => {
-    expect(readRange(space, { minModRevision: 5 })).toBe("c=0 d=1 of 3 @7");
-    expect(readRange(space, { maxModRevision: 5 })).toBe("b=3 d=1 of 3 @7");
-    expect(readRange(space, { minCreateRevision: 4 })).toBe("c=0 d=1 of 3 @7");
-    expect(readRange(space, { maxCreateRevision: 4 })).toBe("b=3 c=0 of 3 @7");
-    expect(readRange(space, { minModRevision: 5, limit: 1 })).toBe("c=0 of 3 more @7");
-    expect(readRange(space, { minModRevision: 6, limit: 1 })).toBe("c=0 of 3 @7");
-    expect(readRange(space, { minModRevision: 7 }, ["b", ""])).toBe("of 1 @7");
+    expect(readRange(space, { minModRevision: 5n })).toBe("c=0 d=1 of 3 @7");
+    expect(readRange(space, { maxModRevision: 5n })).toBe("b=3 d=1 of 3 @7");
+    expect(readRange(space, { minCreateRevision: 4n })).toBe("c=0 d=1 of 3 @7");
+    expect(readRange(space, { maxCreateRevision: 4n })).toBe("b=3 c=0 of 3 @7");
+    expect(readRange(space, { minModRevision: 5n, limit: 1n })).toBe("c=0 of 3 more @7");
+    expect(readRange(space, { minModRevision: 6n, limit: 1n })).toBe("c=0 of 3 @7");
+    expect(readRange(space, { minModRevision: 7n }, ["b", ""])).toBe("of 1 @7");
   });
 
   test("keysOnly omits the value and keeps all other fields", () => {
     const { kvs } = space.range(buildRange("c", "", { keysOnly: true }));
-    const [kv] = kvs.map((item) => ("encoded" in item ? decodeKeyValue(item.encoded) : item));
-    expect(kv).toMatchObject({ createRevision: 4, modRevision: 6, version: 2, lease: 0n });
+    const [kv] = kvs.map((item) => decodeMessage(KeyValueSchema, item));
+    expect(kv).toMatchObject({ createRevision: 4n, modRevision: 6n, version: 2n, lease: 0n });
     expect(kv?.value.length).toBe(0);
   });
 });
@@ -126,7 +133,7 @@ describe("a range's limit and filters", () => {
 describe("a range's sort order", () => {
   const space = filled();
 
-  test.each([
+  test.each<[string, Fields<typeof RangeRequestSchema>, string]>([
     ["descending by key", { sortOrder: 2 }, "d=1 c=0 b=3 of 3 @7"],
     ["ascending by value", { sortOrder: 1, sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
     ["descending by version, with ties in key order", { sortOrder: 2, sortTarget: 1 }, "c=0 b=3 d=1 of 3 @7"],
@@ -135,13 +142,13 @@ describe("a range's sort order", () => {
     ["is ascending if only a target is given", { sortTarget: 4 }, "c=0 d=1 b=3 of 3 @7"],
     [
       "is key order if the requested order is unknown",
-      { sortOrder: 7, sortTarget: 4 },
+      { sortOrder: unknownEnum(7), sortTarget: 4 },
       "b=3 c=0 d=1 of 3 @7",
     ],
-    ["applies to all keys before the limit", { sortOrder: 1, sortTarget: 4, limit: 1 }, "c=0 of 3 more @7"],
+    ["applies to all keys before the limit", { sortOrder: 1, sortTarget: 4, limit: 1n }, "c=0 of 3 more @7"],
     [
       "applies only to the fetched keys if only a target is given",
-      { sortTarget: 4, limit: 1, revision: 4 },
+      { sortTarget: 4, limit: 1n, revision: 4n },
       "b=3 of 3 more @7",
     ],
   ])("%s", (_what, request, expected) => {
@@ -149,8 +156,8 @@ describe("a range's sort order", () => {
   });
 
   test("an unknown sort target is rejected before any other check", () => {
-    for (const sortTarget of [-1, 5]) {
-      expect(() => readRange(space, { sortTarget, revision: 99 })).toThrow(RPC_ERRORS.invalidSortOption);
+    for (const sortTarget of [-1, 5].map(unknownEnum)) {
+      expect(() => readRange(space, { sortTarget, revision: 99n })).toThrow(RPC_ERRORS.invalidSortOption);
       expect(() => readRange(space, { sortTarget, countOnly: true }, ["b", ""])).toThrow(
         RPC_ERRORS.invalidSortOption,
       );
@@ -168,19 +175,19 @@ describe("a range read in slices", () => {
     return space;
   }
 
-  test.each([
+  test.each<[string, Fields<typeof RangeRequestSchema>]>([
     ["all keys", {}],
-    ["an old revision", { revision: 20_000 }],
-    ["a limit", { limit: 12_345 }],
-    ["countOnly", { countOnly: true, revision: 20_000 }],
-    ["a sort by value", { sortTarget: 4, sortOrder: 2, limit: 3 }],
-    ["a sort by version", { sortTarget: 1, sortOrder: 2, limit: 3 }],
-    ["a filter", { minCreateRevision: 24_000 }],
+    ["an old revision", { revision: 20_000n }],
+    ["a limit", { limit: 12_345n }],
+    ["countOnly", { countOnly: true, revision: 20_000n }],
+    ["a sort by value", { sortTarget: 4, sortOrder: 2, limit: 3n }],
+    ["a sort by version", { sortTarget: 1, sortOrder: 2, limit: 3n }],
+    ["a filter", { minCreateRevision: 24_000n }],
   ])("with %s matches a single read, despite changes between the slices", (_what, request) => {
     const space = large();
     for (let at = 0; at < COUNT; at += 200) space.deleteRange(buildDelete(formatKey(at)));
     // This revision's counts replace those that the index has cached for the expected result.
-    const evict = (): unknown => space.range(buildRange(...ALL, { countOnly: true, revision: 5 }));
+    const evict = (): unknown => space.range(buildRange(...ALL, { countOnly: true, revision: 5n }));
     const expected = space.range(buildRange(...ALL, request));
     evict();
     const release = space.hold();
@@ -209,7 +216,7 @@ describe("a range read in slices", () => {
       3000 * 100,
     );
     while (found.rest?.next().done === false);
-    const keys = found.kvs.map(({ encoded }) => decodeLatin1(decodeKeyValue(encoded).key));
+    const keys = found.kvs.map((encoded) => decodeLatin1(decodeMessage(KeyValueSchema, encoded).key));
     expect(keys).toEqual(Array.from({ length: 3000 }, (_, at) => formatNumberedKey(at)));
   });
 
@@ -229,29 +236,32 @@ describe("a range read in slices", () => {
     const { revision } = space;
     for (let at = 0; at < COUNT; at += 100) space.deleteRange(buildDelete(formatKey(at)));
     const page = (first: number) => {
-      const found = space.openRange(buildRange(formatKey(first), "\0", { limit: 10, revision }));
+      const found = space.openRange(
+        buildRange(formatKey(first), "\0", { limit: 10n, revision: BigInt(revision) }),
+      );
       return { steps: [...(found.rest ?? [])].length, count: found.count };
     };
     expect(page(0).steps).toBeGreaterThan(10);
-    for (const first of [10, 777, 24_995]) expect(page(first)).toEqual({ steps: 0, count: COUNT - first });
+    for (const first of [10, 777, 24_995])
+      expect(page(first)).toEqual({ steps: 0, count: BigInt(COUNT - first) });
   });
 
   test("throws validation errors at the first slice", () => {
     const space = large();
-    expect(() => space.openRange(buildRange(...ALL, { revision: COUNT + 2 }))).toThrow(
+    expect(() => space.openRange(buildRange(...ALL, { revision: BigInt(COUNT + 2) }))).toThrow(
       RPC_ERRORS.futureRevision,
     );
-    expect(() => space.openRange(buildRange(...ALL, { sortTarget: 9 }))).toThrow(
+    expect(() => space.openRange(buildRange(...ALL, { sortTarget: unknownEnum(9) }))).toThrow(
       RPC_ERRORS.invalidSortOption,
     );
   });
 });
 
 describe("a range of large values", () => {
-  test.for<[string, Partial<RangeRequest>]>([
+  test.for<[string, Fields<typeof RangeRequestSchema>]>([
     ["all keys", {}],
-    ["a limit in descending order", { limit: 3, sortOrder: SortOrder.descend }],
-    ["keysOnly in the order of the values", { keysOnly: true, sortTarget: SortTarget.value }],
+    ["a limit in descending order", { limit: 3n, sortOrder: RangeRequest_SortOrder.DESCEND }],
+    ["keysOnly in the order of the values", { keysOnly: true, sortTarget: RangeRequest_SortTarget.VALUE }],
   ])("with %s knows its encoded length before it reads a large value", ([, request]) => {
     const space = createFilledKeySpace(9, 2 ** 20);
     space.txn(buildTxn([putOp("short", "x"), putOp("second of its revision", "y")]), false);
@@ -261,7 +271,7 @@ describe("a range of large values", () => {
     expect(found.kvs.length).toBeLessThanOrEqual(2);
     const length = found.measure && runToEnd(found.measure);
     while (found.rest?.next().done === false);
-    expect(length).toBe(encodeRangeResponse(newRangeResponse({ kvs: found.kvs })).length);
+    expect(length).toBe(encodeMessage(RangeResultSchema, { kvs: found.kvs }).length);
   });
 
   test("reads one value in each step, and is not measured if it fits into memory", () => {
@@ -274,10 +284,14 @@ describe("a range of large values", () => {
 
   test("cannot be sorted by value if the values exceed 64 MiB, but can be sorted by another field", () => {
     const space = createFilledKeySpace(64, 2 ** 20);
-    const first = { limit: 1, keysOnly: true, sortOrder: SortOrder.ascend };
-    expect(() => readRange(space, { ...first, sortTarget: SortTarget.value })).toThrow(RESPONSE_TOO_LARGE);
+    const first = { limit: 1n, keysOnly: true, sortOrder: RangeRequest_SortOrder.ASCEND };
+    expect(() => readRange(space, { ...first, sortTarget: RangeRequest_SortTarget.VALUE })).toThrow(
+      RESPONSE_TOO_LARGE,
+    );
     expect(
-      space.range(buildRange(...ALL, { ...first, keysOnly: false, sortTarget: SortTarget.version })).count,
-    ).toBe(64);
+      space.range(
+        buildRange(...ALL, { ...first, keysOnly: false, sortTarget: RangeRequest_SortTarget.VERSION }),
+      ).count,
+    ).toBe(64n);
   });
 });

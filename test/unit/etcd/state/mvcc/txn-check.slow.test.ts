@@ -1,11 +1,12 @@
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { checkTxn, isReadOnlyTxn } from "#etcd/state/mvcc/txn-check.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { newRequestOp, type RequestOp, type TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { type RequestOp, RequestOpSchema, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./support/arbitrary.ts";
-import { buildCompare, buildTxn, deleteOp, putOp, rangeOp, txnOp } from "./support/requests.ts";
+import { buildCompare, buildTxn, deleteOp, putOp, rangeOp, txnOp, unknownEnum } from "./support/requests.ts";
 
 const MAX = 128;
 
@@ -34,8 +35,12 @@ describe("transaction validation", () => {
       putOp("a", "", { ignoreLease: true, lease: 1n }),
       RPC_ERRORS.leaseProvided,
     ],
-    ["an empty operation", newRequestOp(), RPC_ERRORS.keyNotFound],
-    ["an unknown sort target", rangeOp("a", "", { sortTarget: 5 }), RPC_ERRORS.invalidSortOption],
+    ["an empty operation", create(RequestOpSchema), RPC_ERRORS.keyNotFound],
+    [
+      "an unknown sort target",
+      rangeOp("a", "", { sortTarget: unknownEnum(5) }),
+      RPC_ERRORS.invalidSortOption,
+    ],
     ["a nested compare without a key", txnOp(buildTxn([], [buildCompare("", {})])), RPC_ERRORS.emptyKey],
   ])("rejects %s in either branch and when nested", (_what, op, error) => {
     expect(getRejection(buildTxn([op]))).toBe(error.message);
@@ -138,9 +143,9 @@ describe("the check for ignoreValue or ignoreLease on a just-deleted key", () =>
 /** A naive version of etcd's rule. Throws the duplicate key error. */
 function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: string; end: string }[] } {
   const deletes: { start: string; end: string }[] = [];
-  for (const { requestDeleteRange: request } of ops)
-    if (request !== undefined)
-      deletes.push({ start: decodeLatin1(request.key), end: decodeLatin1(request.rangeEnd) });
+  for (const { request: op } of ops)
+    if (op.case === "requestDeleteRange")
+      deletes.push({ start: decodeLatin1(op.value.key), end: decodeLatin1(op.value.rangeEnd) });
   const isDeleted = (key: string): boolean =>
     deletes.some(({ start, end }) => (end === "" ? key === start : start <= key && key < end));
   const puts: string[] = [];
@@ -148,15 +153,15 @@ function writes(ops: readonly RequestOp[]): { puts: string[]; deletes: { start: 
     if ((puts.includes(key) && !isSafe) || isDeleted(key)) throw RPC_ERRORS.duplicateKey;
     puts.push(key);
   };
-  for (const { requestTxn } of ops) {
-    if (requestTxn === undefined) continue;
-    const then = writes(requestTxn.success);
-    const otherwise = writes(requestTxn.failure);
+  for (const { request: op } of ops) {
+    if (op.case !== "requestTxn") continue;
+    const then = writes(op.value.success);
+    const otherwise = writes(op.value.failure);
     for (const key of new Set(then.puts)) addPut(key, false);
     for (const key of new Set(otherwise.puts)) addPut(key, then.puts.includes(key));
     deletes.push(...then.deletes, ...otherwise.deletes);
   }
-  for (const { requestPut } of ops) if (requestPut !== undefined) addPut(decodeLatin1(requestPut.key), false);
+  for (const { request: op } of ops) if (op.case === "requestPut") addPut(decodeLatin1(op.value.key), false);
   return { puts, deletes };
 }
 
@@ -199,5 +204,5 @@ test("a transaction is read-only only if all its operations are ranges, none of 
   expect(isReadOnlyTxn(buildTxn([]))).toBe(true);
   expect(isReadOnlyTxn(buildTxn([rangeOp("a")], [], [putOp("b")]))).toBe(false);
   expect(isReadOnlyTxn(buildTxn([txnOp(buildTxn([rangeOp("a")]))]))).toBe(false);
-  expect(isReadOnlyTxn(buildTxn([newRequestOp()]))).toBe(false);
+  expect(isReadOnlyTxn(buildTxn([create(RequestOpSchema)]))).toBe(false);
 });

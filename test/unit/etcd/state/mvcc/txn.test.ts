@@ -1,24 +1,25 @@
 /** One test for each rule of transactions. against-model.test.ts checks combinations of the rules against a model. */
 
+import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import type { OpenRange } from "#etcd/state/mvcc/range.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { TxnResultSchema } from "#wire/proto/gen/results_pb.ts";
 import {
-  type Compare,
-  CompareResult,
-  CompareTarget,
-  decodeTxnResponse,
-  encodeTxnResponse,
-  newRequestOp,
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  CompareSchema,
+  RequestOpSchema,
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+  TxnResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { decoded } from "#wire/proto/wire.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
 import {
@@ -27,9 +28,11 @@ import {
   buildRange,
   buildTxn,
   deleteOp,
+  type Fields,
   putOp,
   rangeOp,
   txnOp,
+  unknownEnum,
 } from "./support/requests.ts";
 
 const LEASE = 7n;
@@ -41,16 +44,12 @@ function keySpace(...keys: readonly string[]): KeySpace {
 }
 
 /** Formats an operation's response with the revision in its header, and for a range also the keys that it found. */
-function formatOp({ responseRange, responsePut, responseDeleteRange, responseTxn }: ResponseOp): string {
-  if (responseTxn !== undefined) return `${responseTxn.header?.revision}:${formatTxn(responseTxn)}`;
-  if (responsePut !== undefined) return `put @${responsePut.header?.revision}`;
-  if (responseDeleteRange !== undefined)
-    return `deleted ${responseDeleteRange.deleted} @${responseDeleteRange.header?.revision}`;
-  const kvs = responseRange?.kvs.map((kv) => {
-    const { key, value } = decoded(kv) ?? { key: new Uint8Array(0), value: new Uint8Array(0) };
-    return `${decodeLatin1(key)}=${decodeLatin1(value)}`;
-  });
-  return `found ${kvs?.join(",")} @${responseRange?.header?.revision}`;
+function formatOp({ response: op }: ResponseOp): string {
+  if (op.case === "responseTxn") return `${op.value.header?.revision}:${formatTxn(op.value)}`;
+  if (op.case === "responsePut") return `put @${op.value.header?.revision}`;
+  if (op.case === "responseDeleteRange") return `deleted ${op.value.deleted} @${op.value.header?.revision}`;
+  const kvs = op.value?.kvs.map(({ key, value }) => `${decodeLatin1(key)}=${decodeLatin1(value)}`);
+  return `found ${kvs?.join(",")} @${op.value?.header?.revision}`;
 }
 
 const formatTxn = ({ succeeded, responses }: TxnResponse): string =>
@@ -60,7 +59,7 @@ const formatTxn = ({ succeeded, responses }: TxnResponse): string =>
 function run(space: KeySpace, request: TxnRequest, isServing = true): string {
   const outcome = space.txn(request, isServing);
   if ("error" in outcome) return outcome.error.message;
-  const response = decodeTxnResponse(encodeTxnResponse(outcome.response));
+  const response = decodeMessage(TxnResponseSchema, encodeMessage(TxnResultSchema, outcome.response));
   return `${response.header?.revision}:${formatTxn(response)}`;
 }
 
@@ -90,7 +89,7 @@ describe("revisions in a transaction", () => {
   test("a nested transaction's response has an empty header", () => {
     const outcome = keySpace().txn(buildTxn([txnOp(buildTxn([putOp("a")]))]), true);
     expect(outcome).toMatchObject({
-      response: { responses: [{ responseTxn: { header: { revision: 0 } } }] },
+      response: { responses: [{ response: { case: "responseTxn", value: { header: { revision: 0n } } } }] },
     });
   });
 });
@@ -102,44 +101,74 @@ describe("a transaction's compare", () => {
     space.put(buildPut("b", "B", { lease: LEASE }));
     return space;
   }
-  const { equal, greater, less, notEqual } = CompareResult;
-  const { version, create, mod, value, lease } = CompareTarget;
+  const { EQUAL: equal, GREATER: greater, LESS: less, NOT_EQUAL: notEqual } = Compare_CompareResult;
+  const { VERSION: version, CREATE: created, MOD: mod, VALUE: value, LEASE: lease } = Compare_CompareTarget;
   const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-  test.each<readonly [string, Partial<Compare>, string, string, boolean]>([
-    ["holds for an equal version", { target: version, result: equal, version: 2 }, "a", "", true],
+  test.each<readonly [string, Fields<typeof CompareSchema>, string, string, boolean]>([
+    [
+      "holds for an equal version",
+      { target: version, result: equal, targetUnion: { case: "version", value: 2n } },
+      "a",
+      "",
+      true,
+    ],
     [
       "fails for a version that is not greater",
-      { target: version, result: greater, version: 1 },
+      { target: version, result: greater, targetUnion: { case: "version", value: 1n } },
       "b",
       "",
       false,
     ],
     [
       "holds for an equal create revision",
-      { target: create, result: equal, createRevision: 2 },
+      { target: created, result: equal, targetUnion: { case: "createRevision", value: 2n } },
       "a",
       "",
       true,
     ],
     [
       "fails for a mod revision that is not less",
-      { target: mod, result: less, modRevision: 3 },
+      { target: mod, result: less, targetUnion: { case: "modRevision", value: 3n } },
       "a",
       "",
       false,
     ],
-    ["holds for a greater value", { target: value, result: greater, value: bytes("@") }, "a", "", true],
-    ["holds for an equal lease", { target: lease, result: equal, lease: LEASE }, "b", "", true],
+    [
+      "holds for a greater value",
+      { target: value, result: greater, targetUnion: { case: "value", value: bytes("@") } },
+      "a",
+      "",
+      true,
+    ],
+    [
+      "holds for an equal lease",
+      { target: lease, result: equal, targetUnion: { case: "lease", value: LEASE } },
+      "b",
+      "",
+      true,
+    ],
     [
       "treats a key without a lease as lease 0",
-      { target: lease, result: notEqual, lease: 0n },
+      { target: lease, result: notEqual, targetUnion: { case: "lease", value: 0n } },
       "a",
       "",
       false,
     ],
-    ["treats a missing key as version 0", { target: version, result: equal, version: 0 }, "x", "", true],
-    ["treats a missing key as lease 0", { target: lease, result: equal, lease: 0n }, "x", "", true],
+    [
+      "treats a missing key as version 0",
+      { target: version, result: equal, targetUnion: { case: "version", value: 0n } },
+      "x",
+      "",
+      true,
+    ],
+    [
+      "treats a missing key as lease 0",
+      { target: lease, result: equal, targetUnion: { case: "lease", value: 0n } },
+      "x",
+      "",
+      true,
+    ],
     [
       "fails for a missing key's value, even with notEqual",
       { target: value, result: notEqual },
@@ -150,21 +179,21 @@ describe("a transaction's compare", () => {
     ["fails for the value of an empty range", { target: value, result: equal }, "x", "z", false],
     [
       "treats an empty range as one missing key",
-      { target: mod, result: equal, modRevision: 0 },
+      { target: mod, result: equal, targetUnion: { case: "modRevision", value: 0n } },
       "x",
       "z",
       true,
     ],
     [
       "holds if it holds for all keys of a range",
-      { target: mod, result: greater, modRevision: 1 },
+      { target: mod, result: greater, targetUnion: { case: "modRevision", value: 1n } },
       "a",
       "\0",
       true,
     ],
     [
       "fails if it fails for one key of a range",
-      { target: version, result: equal, version: 2 },
+      { target: version, result: equal, targetUnion: { case: "version", value: 2n } },
       "a",
       "\0",
       false,
@@ -172,19 +201,29 @@ describe("a transaction's compare", () => {
     ["treats a missing operand as 0", { target: version, result: greater }, "a", "", true],
     [
       "ignores an operand for another target",
-      { target: version, result: greater, modRevision: 9 },
+      { target: version, result: greater, targetUnion: { case: "modRevision", value: 9n } },
       "a",
       "",
       true,
     ],
-    ["holds for an unknown operator", { target: version, result: 9, version: 5 }, "a", "", true],
+    [
+      "holds for an unknown operator",
+      { target: version, result: unknownEnum(9), targetUnion: { case: "version", value: 5n } },
+      "a",
+      "",
+      true,
+    ],
   ])("%s", (_what, more, key, end, expected) => {
     const request = buildTxn([], [buildCompare(key, more, end)]);
     expect(run(filled(), request)).toBe(`4:${expected ? "then" : "else"}()`);
   });
 
   test("sees the state before the outer transaction, even when nested", () => {
-    const isThere = buildCompare("n", { target: version, result: greater, version: 0 });
+    const isThere = buildCompare("n", {
+      target: version,
+      result: greater,
+      targetUnion: { case: "version", value: 0n },
+    });
     const inner = buildTxn([rangeOp("n")], [isThere], [putOp("m")]);
     expect(run(keySpace(), buildTxn([putOp("n", "new"), txnOp(inner)]))).toBe(
       "2:then(put @2; 0:else(put @2))",
@@ -208,12 +247,12 @@ describe("a transaction", () => {
     ],
     [
       "a nested range at a future revision",
-      [putOp("x"), txnOp(buildTxn([rangeOp("y", "", { revision: 9 })]))],
+      [putOp("x"), txnOp(buildTxn([rangeOp("y", "", { revision: 9n })]))],
       RPC_ERRORS.futureRevision,
     ],
     [
       "an invalid put, which is checked before an invalid range",
-      [txnOp(buildTxn([rangeOp("y", "", { revision: 9 })])), putOp("x", "", { lease: 8n })],
+      [txnOp(buildTxn([rangeOp("y", "", { revision: 9n })])), putOp("x", "", { lease: 8n })],
       RPC_ERRORS.leaseNotFound,
     ],
   ] as const)("changes nothing if it is rejected for %s", (_what, ops, error) => {
@@ -231,7 +270,7 @@ describe("a transaction", () => {
 });
 
 describe("a transaction with a top-level range at a compacted revision", () => {
-  const request = buildTxn([putOp("x", "1"), rangeOp("a", "", { revision: 1 }), deleteOp("a")]);
+  const request = buildTxn([putOp("x", "1"), rangeOp("a", "", { revision: 1n }), deleteOp("a")]);
 
   test("fails on the serving member, which still applies the writes", () => {
     const serving = keySpace("a", "b");
@@ -245,10 +284,10 @@ describe("a transaction with a top-level range at a compacted revision", () => {
   test("is rejected like a plain range if it is read-only", () => {
     const space = keySpace("a", "b");
     space.compact(2);
-    expect(() => runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 1 })])))).toThrow(
+    expect(() => runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 1n })])))).toThrow(
       RPC_ERRORS.compacted,
     );
-    expect(runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 2 })]))).header?.revision).toBe(3);
+    expect(runToEnd(space.readTxn(buildTxn([rangeOp("a", "", { revision: 2n })]))).header?.revision).toBe(3n);
   });
 });
 
@@ -260,7 +299,12 @@ test("ignoreValue and ignoreLease keep a key's value and lease", () => {
   );
   const request = buildTxn(
     [rangeOp("a")],
-    [buildCompare("a", { target: CompareTarget.lease, lease: LEASE })],
+    [
+      buildCompare("a", {
+        target: Compare_CompareTarget.LEASE,
+        targetUnion: { case: "lease", value: LEASE },
+      }),
+    ],
   );
   expect(run(space, request)).toBe("3:then(found a=1 @3)");
 });
@@ -275,17 +319,22 @@ test("ignoreLease on a key deleted earlier in the transaction writes the key wit
   const space = keySpace();
   space.put(buildPut("a", "1", { lease: LEASE }));
   run(space, buildTxn([deleteOp("a", "\0"), putOp("a", "2", { ignoreLease: true })]));
-  const hasNoLease = buildCompare("a", { target: CompareTarget.lease, lease: 0n });
+  const hasNoLease = buildCompare("a", {
+    target: Compare_CompareTarget.LEASE,
+    targetUnion: { case: "lease", value: 0n },
+  });
   expect(run(space, buildTxn([rangeOp("a")], [hasNoLease]))).toBe("3:then(found a=2 @3)");
 });
 
 test("an empty operation has an empty response", () => {
-  expect(keySpace().txn(buildTxn([newRequestOp()]), true)).toMatchObject({ response: { responses: [{}] } });
+  expect(keySpace().txn(buildTxn([create(RequestOpSchema)]), true)).toMatchObject({
+    response: { responses: [{ response: { case: undefined } }] },
+  });
 });
 
 test("a dry run rejects an invalid put or range on the chosen path, and changes nothing", () => {
   const space = keySpace("a");
-  const future = rangeOp("a", "", { revision: 3 });
+  const future = rangeOp("a", "", { revision: 3n });
   expect(() => space.checkTxnNow(buildTxn([putOp("x", "", { lease: 8n })]))).toThrow(
     RPC_ERRORS.leaseNotFound,
   );
@@ -312,7 +361,7 @@ test("a long range in a transaction sees only the writes before it, although it 
     true,
   );
   const ranges = ("response" in outcome ? outcome.response.responses : []).flatMap(
-    ({ responseRange }) => (responseRange ?? []) as OpenRange,
+    ({ response }): OpenRange[] => (response.case === "responseRange" ? [response.value] : []),
   );
   expect(ranges.every(({ rest }) => rest !== undefined)).toBe(true);
   for (const { rest = [] } of ranges) Array.from(rest);
@@ -327,14 +376,18 @@ test("a long range in a transaction sees only the writes before it, although it 
 
 test("a read-only transaction sees one revision, although writes come between its steps", () => {
   const space = createFilledKeySpace(3000);
-  const isUnchanged = { target: CompareTarget.version, result: CompareResult.equal, version: 1 };
+  const isUnchanged: Fields<typeof CompareSchema> = {
+    target: Compare_CompareTarget.VERSION,
+    result: Compare_CompareResult.EQUAL,
+    targetUnion: { case: "version", value: 1n },
+  };
   const key = formatNumberedKey(2999);
   const compares = [buildCompare("\0", isUnchanged, "\0"), buildCompare(key, isUnchanged)];
   const steps = space.readTxn(buildTxn([rangeOp(key)], compares));
-  const early = space.readTxn(buildTxn([rangeOp(key, "", { revision: 3002 })], compares));
+  const early = space.readTxn(buildTxn([rangeOp(key, "", { revision: 3002n })], compares));
   expect([steps.next().done, early.next().done]).toEqual([false, false]);
   space.put(buildPut(key, "new"));
-  const response = decodeTxnResponse(encodeTxnResponse(runToEnd(steps)));
+  const response = decodeMessage(TxnResponseSchema, encodeMessage(TxnResultSchema, runToEnd(steps)));
   expect(formatTxn(response)).toBe(`then(found ${key}= @3001)`);
   expect(() => runToEnd(early)).toThrow(RPC_ERRORS.futureRevision);
 });

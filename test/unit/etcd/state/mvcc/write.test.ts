@@ -27,7 +27,7 @@ describe("long previous values are read after the entry is applied", () => {
     const { kvs } = space.range(buildRange(KEY, "\0"));
     const { deleted, prevKvs, previous } = space.deleteRange(buildDelete(KEY, "\0", { prevKv: true }));
     space.put(buildPut(KEY, "newer"));
-    expect([deleted, prevKvs]).toEqual([2, []]);
+    expect([deleted, prevKvs]).toEqual([2n, []]);
     expect(readRest(previous)).toEqual(kvs);
   });
 });
@@ -36,7 +36,7 @@ test("a member reads no previous value if none of its clients waits for the writ
   const space = createFilledKeySpace(1, 1);
   expect(space.put(buildPut(KEY, "new", { prevKv: true }), false).prevKv).toBeUndefined();
   expect(space.deleteRange(buildDelete(KEY, "", { prevKv: true }), false)).toMatchObject({
-    deleted: 1,
+    deleted: 1n,
     prevKvs: [],
   });
 });

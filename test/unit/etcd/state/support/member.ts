@@ -1,5 +1,6 @@
 /** One member's state machines, and what they leave in their backend. */
 
+import { create } from "@bufbuild/protobuf";
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
 import { type AppliedEntry, V3Machine, type V3Options, type V3Outcome } from "#etcd/state/v3-machine.ts";
@@ -7,8 +8,8 @@ import { type Backend, BUCKETS } from "#etcd/storage/backend.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
-import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
+import { type InternalRaftRequest, InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
+import type { V3Kind, V3RequestInits, V3Responses } from "#wire/proto/v3-requests.ts";
 
 export const OPTIONS: V3Options = {
   leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },
@@ -34,7 +35,7 @@ export class Member {
   }
 
   /** Applies a request as the serving member. */
-  serve<K extends V3Kind>(kind: K, request: V3Requests[K], caller: AuthCaller = NOBODY): V3Outcome {
+  serve<K extends V3Kind>(kind: K, request: V3RequestInits[K], caller: AuthCaller = NOBODY): V3Outcome {
     return this.apply(buildRaftRequest(kind, request, caller), { isServing: true });
   }
 
@@ -44,11 +45,11 @@ export class Member {
   }
 
   /** Like `serve`, but returns the response. @throws RpcError if the request is rejected. */
-  mustServe<K extends V3Kind>(kind: K, request: V3Requests[K], caller?: AuthCaller): V3Response {
+  mustServe<K extends V3Kind>(kind: K, request: V3RequestInits[K], caller?: AuthCaller): V3Responses[K] {
     const outcome = this.serve(kind, request, caller);
     if (outcome.type === "rejected") throw outcome.error;
     if (outcome.type !== "responded") throw new Error(`${kind} was ${outcome.type}`);
-    return outcome.response;
+    return outcome.response as V3Responses[K];
   }
 
   as(username: string): AuthCaller {
@@ -62,10 +63,13 @@ export class Member {
 
 export function buildRaftRequest<K extends V3Kind>(
   kind: K,
-  request: V3Requests[K],
+  request: V3RequestInits[K],
   caller: AuthCaller = NOBODY,
 ): InternalRaftRequest {
-  return newInternalRaftRequest({ header: { id: 1n, ...caller }, [kind]: request });
+  return create(InternalRaftRequestSchema, {
+    header: { ID: 1n, username: caller.username, authRevision: BigInt(caller.authRevision) },
+    [kind]: request,
+  });
 }
 
 /** Formats all buckets, with one line for each item. */

@@ -1,5 +1,7 @@
 /** Random histories of v3 requests, and the state that a member must show after each of their entries. */
+
 import { buffer } from "node:stream/consumers";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { BboltDatabase } from "#etcd/bbolt/database.ts";
 import { checkTxn } from "#etcd/state/mvcc/txn-check.ts";
@@ -10,14 +12,15 @@ import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeKeyValue, encodeKeyValue, type KeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
-import { type InternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { catchRpcError, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "../mvcc/support/arbitrary.ts";
 import { Model } from "../mvcc/support/model.ts";
 import { buildDelete, buildPut, buildRange } from "../mvcc/support/requests.ts";
 
-export type Request = Partial<InternalRaftRequest>;
+export type Request = MessageInitShape<typeof InternalRaftRequestSchema>;
 
 /** All that clients and other members can see of a keyspace and its leases, and the names of its users and roles. */
 export interface V3State {
@@ -48,8 +51,8 @@ const write: fc.Arbitrary<Request> = fc.oneof(
   arbitrary.txn
     .filter((txn) => catchRpcError(() => checkTxn(txn, 128)) === undefined)
     .map((txn) => ({ txn })),
-  { weight: 2, arbitrary: lease.map((id) => ({ leaseGrant: { id, ttl: 60 } })) },
-  lease.map((id) => ({ leaseRevoke: { id } })),
+  { weight: 2, arbitrary: lease.map((ID) => ({ leaseGrant: { ID, TTL: 60n } })) },
+  lease.map((ID) => ({ leaseRevoke: { ID } })),
 );
 
 /** Returns puts, deletions, transactions and lease requests on a few keys. Some of them will be rejected. */
@@ -59,7 +62,7 @@ export function drawWrites(seed: number, count: number): Request[] {
 
 /** Applies one log entry, as a follower does. */
 export function applyEntry(machine: V3Machine, request: Request, index: number, now = 0): void {
-  machine.apply(newInternalRaftRequest(request), { index, now, isServing: false });
+  machine.apply(create(InternalRaftRequestSchema, request), { index, now, isServing: false });
   machine.backend.setConsistentIndex(index, 1);
 }
 
@@ -80,7 +83,8 @@ export class V3Model {
     return this.#state;
   }
 
-  apply(request: Request): void {
+  apply(fields: Request): void {
+    const request = create(InternalRaftRequestSchema, fields);
     const { put, deleteRange, txn, compaction, leaseGrant, leaseRevoke } = request;
     const { authUserAdd, authUserDelete, authRoleAdd, authRoleDelete } = request;
     const keys = this.#keys;
@@ -89,9 +93,9 @@ export class V3Model {
       if (put) keys.put(put);
       if (deleteRange) keys.deleteRange(deleteRange);
       if (txn) keys.txn(txn, false);
-      if (compaction) keys.compact(compaction.revision);
-      if (leaseGrant) this.#leases.add(leaseGrant.id);
-      if (leaseRevoke && this.#leases.delete(leaseRevoke.id)) keys.deleteKeys(this.#findKeys(leaseRevoke.id));
+      if (compaction) keys.compact(toNumber(compaction.revision));
+      if (leaseGrant) this.#leases.add(leaseGrant.ID);
+      if (leaseRevoke && this.#leases.delete(leaseRevoke.ID)) keys.deleteKeys(this.#findKeys(leaseRevoke.ID));
       if (authUserAdd) this.#users.add(authUserAdd.name);
       if (authUserDelete) this.#users.delete(authUserDelete.name);
       if (authRoleAdd) this.#roles.add(authRoleAdd.name);
@@ -110,7 +114,7 @@ export class V3Model {
     const { revision, compactRevision, history } = this.#keys;
     const oldest = Math.max(1, compactRevision);
     const stored = history.map(({ main, sub, key, kv }): StoredRevision => {
-      const value = encodeKeyValue(kv ?? newKeyValue({ key: encodeLatin1(key) }));
+      const value = encodeMessage(KeyValueSchema, kv ?? create(KeyValueSchema, { key: encodeLatin1(key) }));
       return { main, sub, isTombstone: kv === undefined, value };
     });
     const everything = {
@@ -136,8 +140,8 @@ export async function readState({ kv, lessor, auth, backend }: V3Machine): Promi
   const { revision, compactRevision } = kv;
   const oldest = Math.max(1, compactRevision);
   const listKeys = (at: number): string[] => {
-    const { kvs } = kv.range(buildRange("\0", "\0", { revision: at }));
-    return kvs.map((found) => describeKey("encoded" in found ? decodeKeyValue(found.encoded) : found));
+    const { kvs } = kv.range(buildRange("\0", "\0", { revision: BigInt(at) }));
+    return kvs.map((found) => describeKey(decodeMessage(KeyValueSchema, found)));
   };
   const view = backend.takeView();
   try {
@@ -191,4 +195,4 @@ function describeKey({ key, value, createRevision, modRevision, version, lease: 
 }
 
 const describeEvent = (main: number, stored: Uint8Array): string =>
-  `${main} ${describeKey(decodeKeyValue(stored))}`;
+  `${main} ${describeKey(decodeMessage(KeyValueSchema, stored))}`;

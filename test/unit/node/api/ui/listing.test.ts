@@ -1,10 +1,10 @@
 /** Compares the listing of one level of keys with a simple reference implementation. */
+import { create } from "@bufbuild/protobuf";
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { type ListEntry, listV3Folder } from "#node/api/ui/v3-keys.ts";
-import { newKeyValue } from "#wire/proto/gen/kv.ts";
-import { newRangeResponse } from "#wire/proto/gen/rpc.ts";
+import { RangeResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 /** Fakes a keyspace that responds to range requests as etcd does, and counts them. */
 function keyspace(
@@ -15,15 +15,15 @@ function keyspace(
   let asked = 0;
   return {
     asked: () => asked,
-    ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0, countOnly }) => {
+    ask: ({ key = new Uint8Array(), rangeEnd = new Uint8Array(), limit = 0n, countOnly }) => {
       asked++;
       const from = decodeLatin1(key);
       const end = decodeLatin1(rangeEnd);
       const found = sorted.filter((each) => each >= from && (end === "\0" || each < end));
       const kvs = found
-        .slice(0, countOnly ? 0 : limit)
-        .map((each) => newKeyValue({ key: encodeLatin1(each), value }));
-      return Promise.resolve(newRangeResponse({ kvs, count: found.length }));
+        .slice(0, countOnly ? 0 : Number(limit))
+        .map((each) => ({ key: encodeLatin1(each), value }));
+      return Promise.resolve(create(RangeResponseSchema, { kvs, count: BigInt(found.length) }));
     },
   };
 }

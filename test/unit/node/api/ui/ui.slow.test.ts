@@ -19,7 +19,6 @@ import { callUnary } from "#test/unit/node/api/v3/support/calls.ts";
 import { GRANT, PUT } from "#test/unit/node/api/v3/support/methods.ts";
 import { enableAuth, getValue, type Opened, openApi } from "#test/unit/node/api/v3/support/open.ts";
 import { serve } from "#test/unit/wire/grpc/support/serving.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 
 interface Served {
   readonly url: string;
@@ -134,16 +133,12 @@ test("the database chart is drawn against the quota", async () => {
 });
 
 function putKey({ api }: Opened, key: string, value: string, lease = 0n): Promise<unknown> {
-  return callUnary(
-    api,
-    PUT,
-    newPutRequest({ key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease }),
-  );
+  return callUnary(api, PUT, { key: Buffer.from(key), value: Buffer.from(value, "latin1"), lease });
 }
 
 test("a listing shows values, sizes, the key counts of folders, and leases with their remaining time", async () => {
   const { get, node, v3 } = await serveUi();
-  await callUnary(v3.api, GRANT, { id: 0xabcn, ttl: 5400 });
+  await callUnary(v3.api, GRANT, { ID: 0xabcn, TTL: 5400n });
   for (const key of ["a/1", "a/b/2"]) await putKey(v3, key, "");
   await putKey(v3, "b", "\0\xff");
   await putKey(v3, "c", '{\n"<i>": 1}', 0xabcn);
@@ -161,7 +156,7 @@ test("a listing shows values, sizes, the key counts of folders, and leases with 
 
 test("a listing does not wait for a leader that never reports a lease", async () => {
   const { get, v3 } = await serveUi();
-  await callUnary(v3.api, GRANT, { id: 1n, ttl: 60 });
+  await callUnary(v3.api, GRANT, { ID: 1n, TTL: 60n });
   await putKey(v3, "a", "", 1n);
   const answer = Promise.withResolvers<LeaseTimes>();
   v3.node.leaseTimeToLive = () => answer.promise;
@@ -366,7 +361,7 @@ test("a page grows in proportion to its key, and a very long key is rejected", a
 
 test("a listing shows only the start of a very long key", async () => {
   const { get, v3 } = await serveUi();
-  await callUnary(v3.api, PUT, newPutRequest({ key: Buffer.alloc(100_000, "k") }));
+  await callUnary(v3.api, PUT, { key: Buffer.alloc(100_000, "k") });
   const [, , page] = await get("/ui/keys");
   expect(page.length).toBeLessThan(10_000);
   expect(page).toContain("kkk…");
@@ -398,7 +393,7 @@ test("the charts show activity from before the page was opened", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const { get, v3 } = await serveUi();
-  await callUnary(v3.api, PUT, newPutRequest({ key: Buffer.from("k") }));
+  await callUnary(v3.api, PUT, { key: Buffer.from("k") });
   vi.advanceTimersByTime(2000);
   vi.useRealTimers();
   expect((await get("/ui/"))[2]).toContain("Writes <b>0.5/s</b>");

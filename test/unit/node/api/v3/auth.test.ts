@@ -1,6 +1,5 @@
 /** Users, passwords and tokens, and how a caller is identified. */
 import { expect, test } from "vitest";
-import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { callUnary, describeRejection, TestCall } from "./support/calls.ts";
 import {
@@ -32,7 +31,7 @@ test("Authenticate returns a working token for the right password and rejects a 
   expect(logged.filter((each) => each.includes("invalid authentication was requested"))).toHaveLength(2);
   const { token, header } = await callUnary(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD });
   expect(token).toMatch(/^[A-Za-z]{16}\.\d+$/);
-  expect(header?.revision).toBe(1);
+  expect(header?.revision).toBe(1n);
   expect(node.proposed.at(-1)?.request).toMatchObject({ name: "root", password: "" });
   expect(await getValue(api, "a", new TestCall("", { token }))).toBeUndefined();
   expect(await getValue(api, "a", new TestCall("", { authorization: token }))).toBeUndefined();
@@ -58,7 +57,6 @@ test("a user created without a password cannot authenticate with one", async () 
     name: "none",
     password: "x",
     options: { noPassword: true },
-    hashedPassword: "",
   });
   await enableAuth(api);
   expect(await describeRejection(callUnary(api, AUTHENTICATE, { name: "none", password: "x" }))).toBe(
@@ -71,9 +69,9 @@ test("a token issued by another member is accepted once this member has caught u
   await enableAuth(api);
   // Like etcd 3.5, the token carries the index of the entry before the one that assigns it.
   const token = `T.${node.applied}`;
-  node.catchUp = () => node.applyNow("authenticate", { name: "alice", password: "", simpleToken: "T" });
-  const request = newPutRequest({ key: bytes("a") });
-  expect((await callUnary(api, PUT, request, new TestCall("", { token }))).header?.revision).toBe(2);
+  node.catchUp = () => node.applyNow("authenticate", { name: "alice", simpleToken: "T" });
+  const request = { key: bytes("a") };
+  expect((await callUnary(api, PUT, request, new TestCall("", { token }))).header?.revision).toBe(2n);
 });
 
 test("malformed and unknown tokens are rejected", async () => {
@@ -81,9 +79,7 @@ test("malformed and unknown tokens are rejected", async () => {
   await enableAuth(api);
   for (const token of ["", "x", "x.y", "x.1", "x.99"]) {
     const call = new TestCall("", { token });
-    const rejection = await describeRejection(
-      callUnary(api, RANGE, newRangeRequest({ key: bytes("a") }), call),
-    );
+    const rejection = await describeRejection(callUnary(api, RANGE, { key: bytes("a") }, call));
     expect(rejection).toBe(line(RPC_ERRORS.invalidAuthToken));
   }
   expect(logged.join("")).not.toContain("x.1");
@@ -94,12 +90,12 @@ test("a client certificate identifies the user, unless the call has a token or c
   await enableAuth(api);
   expect(await getValue(api, "a", new TestCall("", {}, "alice"))).toBeUndefined();
   const denied = await describeRejection(
-    callUnary(api, RANGE, newRangeRequest({ key: bytes("z") }), new TestCall("", {}, "alice")),
+    callUnary(api, RANGE, { key: bytes("z") }, new TestCall("", {}, "alice")),
   );
   expect(denied).toBe(line(RPC_ERRORS.permissionDenied));
   const { token } = await callUnary(api, AUTHENTICATE, { name: "root", password: ROOT_PASSWORD });
   expect(await getValue(api, "z", new TestCall("", { token }, "alice"))).toBeUndefined();
-  const request = newRangeRequest({ key: bytes("a") });
+  const request = { key: bytes("a") };
   const gateway = new TestCall("", { "grpcgateway-accept": "*/*" }, "alice");
   expect(await describeRejection(callUnary(api, RANGE, request, gateway))).toBe(line(RPC_ERRORS.userEmpty));
   const { api: other } = openApi();
@@ -123,7 +119,7 @@ test("JWTs are issued and verified by the provider, and rejected after the auth 
   expect(alice().metadata("token")).toBe(`alice/${node.machine.auth.revision}`);
   expect(await getValue(api, "a", alice())).toBeUndefined();
   const bad = new TestCall("", { token: "bad" });
-  const request = newRangeRequest({ key: bytes("a") });
+  const request = { key: bytes("a") };
   expect(await describeRejection(callUnary(api, RANGE, request, bad))).toBe(
     line(RPC_ERRORS.invalidAuthToken),
   );
@@ -144,12 +140,12 @@ test("Authenticate fails when no token provider is configured", async () => {
 test("passwords are proposed as hashes, and in plain text only in a 3.4 cluster", async () => {
   const { api, node } = openApi();
   const user = (name: string, password: string): Promise<unknown> =>
-    callUnary(api, USER_ADD, { name, password, options: undefined, hashedPassword: "" });
+    callUnary(api, USER_ADD, { name, password });
   await user("a", "secret");
-  await callUnary(api, CHANGE_PASSWORD, { name: "a", password: "secret2", hashedPassword: "" });
+  await callUnary(api, CHANGE_PASSWORD, { name: "a", password: "secret2" });
   const hashed = /^[A-Za-z0-9+/]+=*$/;
-  expect(node.proposed.map(({ request }) => request)).toEqual([
-    { name: "a", password: "", options: undefined, hashedPassword: expect.stringMatching(hashed) as string },
+  expect(node.proposed.map(({ request }) => request)).toMatchObject([
+    { name: "a", password: "", hashedPassword: expect.stringMatching(hashed) as string },
     { name: "a", password: "", hashedPassword: expect.stringMatching(hashed) as string },
   ]);
   node.clusterVersion = "3.4.0";
@@ -166,7 +162,7 @@ test("AuthStatus goes through Raft, but is answered locally if the cluster may h
   await enableAuth(api);
   const root = await logIn(api, "root", ROOT_PASSWORD);
   const { revision } = node.machine.auth;
-  const status = { enabled: true, authRevision: revision };
+  const status = { enabled: true, authRevision: BigInt(revision) };
   expect(await callUnary(api, AUTH_STATUS, {}, root())).toMatchObject(status);
   expect(node.proposed.at(-1)?.kind).toBe("authStatus");
   for (const version of ["3.4.0", undefined]) {

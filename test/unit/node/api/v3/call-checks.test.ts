@@ -1,6 +1,5 @@
 /** The checks that run before every call. */
 import { expect, test } from "vitest";
-import { newPutRequest, newRangeRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import {
   callUnary,
@@ -13,8 +12,8 @@ import {
 import { KEEP_ALIVE, MEMBER_LIST, PUT, RANGE, SNAPSHOT, STATUS, WATCH } from "./support/methods.ts";
 import { bytes, openApi } from "./support/open.ts";
 
-const put = newPutRequest({ key: bytes("a") });
-const range = newRangeRequest({ key: bytes("a") });
+const put = { key: bytes("a") };
+const range = { key: bytes("a") };
 
 test("a learner serves only serializable reads, status and snapshots", async () => {
   const { api, node } = openApi();
@@ -22,10 +21,10 @@ test("a learner serves only serializable reads, status and snapshots", async () 
   const rejection = `14 ${RPC_ERRORS.learnerUnsupported.message}`;
   expect(await describeRejection(callUnary(api, PUT, put))).toBe(rejection);
   expect(await describeRejection(callUnary(api, RANGE, range))).toBe(rejection);
-  expect(await describeRejection(callUnary(api, MEMBER_LIST, { linearizable: false }))).toBe(rejection);
+  expect(await describeRejection(callUnary(api, MEMBER_LIST, {}))).toBe(rejection);
   expect(() => openStream(api, WATCH)).toThrow(RPC_ERRORS.learnerUnsupported);
   expect(() => openStream(api, KEEP_ALIVE)).toThrow(RPC_ERRORS.learnerUnsupported);
-  expect((await callUnary(api, RANGE, { ...range, serializable: true })).count).toBe(0);
+  expect((await callUnary(api, RANGE, { ...range, serializable: true })).count).toBe(0n);
   expect((await callUnary(api, STATUS, {})).isLearner).toBe(true);
   const snapshot = openServerStream(api, SNAPSHOT, new Uint8Array(0));
   await waitTurns(20);

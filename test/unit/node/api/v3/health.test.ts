@@ -1,10 +1,10 @@
 import { expect, test, vi } from "vitest";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  decodeHealthCheckResponse,
-  encodeHealthCheckRequest,
-  newHealthCheckRequest,
-  ServingStatus,
-} from "#wire/proto/gen/health.ts";
+  HealthCheckRequestSchema,
+  HealthCheckResponse_ServingStatus,
+  HealthCheckResponseSchema,
+} from "#wire/proto/gen/health_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 import { TestCall, TestStream } from "./support/calls.ts";
 import { type Opened, openApi } from "./support/open.ts";
@@ -12,31 +12,28 @@ import { type Opened, openApi } from "./support/open.ts";
 const CHECK = "/grpc.health.v1.Health/Check";
 const WATCH = "/grpc.health.v1.Health/Watch";
 
-function check({ api }: Opened, service = ""): ServingStatus {
+function check({ api }: Opened, service = ""): HealthCheckResponse_ServingStatus {
   const method = api.methods.get(CHECK);
   if (method?.type !== "unary") throw new Error("no check");
-  const answer = method.handle(
-    encodeHealthCheckRequest(newHealthCheckRequest({ service })),
-    new TestCall(CHECK),
-  );
+  const answer = method.handle(encodeMessage(HealthCheckRequestSchema, { service }), new TestCall(CHECK));
   if (!(answer instanceof Uint8Array)) throw new Error("it is known at once");
-  return decodeHealthCheckResponse(answer).status;
+  return decodeMessage(HealthCheckResponseSchema, answer).status;
 }
 
 function watch({ api }: Opened, service = ""): TestStream {
   const method = api.methods.get(WATCH);
   if (method?.type !== "server_stream") throw new Error("no watch");
   const stream = new TestStream(new TestCall(WATCH));
-  method.open(encodeHealthCheckRequest(newHealthCheckRequest({ service })), stream);
+  method.open(encodeMessage(HealthCheckRequestSchema, { service }), stream);
   return stream;
 }
 
-const listStatuses = (stream: TestStream): ServingStatus[] =>
-  stream.written.map((message) => decodeHealthCheckResponse(message).status);
+const listStatuses = (stream: TestStream): HealthCheckResponse_ServingStatus[] =>
+  stream.written.map((message) => decodeMessage(HealthCheckResponseSchema, message).status);
 
 test("the gRPC health check reports SERVING, and NotFound for a named service", () => {
   const opened = openApi();
-  expect(check(opened)).toBe(ServingStatus.serving);
+  expect(check(opened)).toBe(HealthCheckResponse_ServingStatus.SERVING);
   expect(() => check(opened, "etcdserverpb.KV")).toThrow(
     expect.objectContaining({ code: Code.notFound, message: "unknown service" }),
   );
@@ -45,10 +42,10 @@ test("the gRPC health check reports SERVING, and NotFound for a named service", 
 test("the gRPC health check reports SERVING during defragmentation, unless configured not to", () => {
   const opened = openApi();
   opened.node.isDefragmenting = true;
-  expect(check(opened)).toBe(ServingStatus.serving);
+  expect(check(opened)).toBe(HealthCheckResponse_ServingStatus.SERVING);
   const strict = openApi({ stopGrpcOnDefrag: true });
   strict.node.isDefragmenting = true;
-  expect(check(strict)).toBe(ServingStatus.notServing);
+  expect(check(strict)).toBe(HealthCheckResponse_ServingStatus.NOT_SERVING);
 });
 
 test("a gRPC health watch gets each change until it is canceled or the server stops", () => {
@@ -62,9 +59,9 @@ test("a gRPC health watch gets each change until it is canceled or the server st
     leaves.call.cancel();
     opened.node.isDefragmenting = false;
     vi.advanceTimersByTime(1000);
-    const { serving, notServing } = ServingStatus;
-    expect(listStatuses(stays)).toEqual([serving, notServing, serving]);
-    expect(listStatuses(leaves)).toEqual([serving, notServing]);
+    const { SERVING, NOT_SERVING } = HealthCheckResponse_ServingStatus;
+    expect(listStatuses(stays)).toEqual([SERVING, NOT_SERVING, SERVING]);
+    expect(listStatuses(leaves)).toEqual([SERVING, NOT_SERVING]);
     opened.api.close();
     expect(stays.status).toMatchObject({ message: "etcdserver: server stopped" });
     expect(leaves.status).toBeUndefined();
@@ -75,6 +72,6 @@ test("a gRPC health watch gets each change until it is canceled or the server st
 
 test("a gRPC health watch of an unknown service reports SERVICE_UNKNOWN and stays open", () => {
   const stream = watch(openApi(), "other");
-  expect(listStatuses(stream)).toEqual([ServingStatus.serviceUnknown]);
+  expect(listStatuses(stream)).toEqual([HealthCheckResponse_ServingStatus.SERVICE_UNKNOWN]);
   expect(stream.status).toBeUndefined();
 });

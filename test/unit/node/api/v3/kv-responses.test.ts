@@ -1,4 +1,5 @@
 /** Responses that are read and encoded in steps, after their entry has been applied. */
+
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
@@ -16,7 +17,13 @@ import {
   putOp,
   rangeOp,
 } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { CompareResult, CompareTarget, encodeTxnResponse } from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  RangeRequest_SortTarget,
+  TxnResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { joinPieces } from "#wire/proto/pieces.ts";
 
 test("a transaction's ranges see the writes before them and none after, however late they are read", () => {
@@ -39,7 +46,9 @@ test("a transaction's ranges see the writes before them and none after, however 
       if ("error" in expected || "error" in outcome) return;
       pair.keySpace.deleteRange(buildDelete("\0", "\0"));
       const bytes = runToEnd(joinPieces(runToEnd(encodeTxnInSteps(outcome.response))));
-      expect(decodeLatin1(bytes) === decodeLatin1(encodeTxnResponse(expected.response))).toBe(true);
+      expect(decodeLatin1(bytes) === decodeLatin1(encodeMessage(TxnResponseSchema, expected.response))).toBe(
+        true,
+      );
     }),
     { numRuns: 150 },
   );
@@ -48,7 +57,11 @@ test("a transaction's ranges see the writes before them and none after, however 
 const COUNT = 2000;
 const VALUE_BYTES = 1000;
 const ALL = ["k", "l"] as const;
-const EVERY_VALUE = buildCompare("k", { target: CompareTarget.value, result: CompareResult.notEqual }, "l");
+const EVERY_VALUE = buildCompare(
+  "k",
+  { target: Compare_CompareTarget.VALUE, result: Compare_CompareResult.NOT_EQUAL },
+  "l",
+);
 
 function txnSteps(space: KeySpace) {
   const outcome = space.txn(buildTxn([rangeOp(...ALL), putOp("z")]), true);
@@ -60,7 +73,8 @@ test.each([
   ["a range", (space: KeySpace) => encodeRangeInSteps(space.openRange(buildRange(...ALL)))],
   [
     "a sort by value",
-    (space: KeySpace) => encodeRangeInSteps(space.openRange(buildRange(...ALL, { sortTarget: 4 }))),
+    (space: KeySpace) =>
+      encodeRangeInSteps(space.openRange(buildRange(...ALL, { sortTarget: RangeRequest_SortTarget.VALUE }))),
   ],
   [
     "a deletion",

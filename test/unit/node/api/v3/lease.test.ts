@@ -1,11 +1,9 @@
 /** The Lease service: granting, renewing in request order, inspecting and revoking. */
+
 import { expect, test, vi } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
-import {
-  decodeLeaseKeepAliveResponse,
-  encodeLeaseKeepAliveRequest,
-  newPutRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import {
   callUnary,
@@ -18,22 +16,23 @@ import {
 import { GRANT, KEEP_ALIVE, LEASES, PUT, REVOKE, TIME_TO_LIVE } from "./support/methods.ts";
 import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD, text } from "./support/open.ts";
 
-const renew = (stream: TestStream, id: bigint): void => stream.send(encodeLeaseKeepAliveRequest({ id }));
+const renew = (stream: TestStream, id: bigint): void =>
+  stream.send(encodeMessage(LeaseKeepAliveRequestSchema, { ID: id }));
 
 function takeResponses(stream: TestStream): readonly string[] {
   return stream.written.splice(0).map((response) => {
-    const { header, id, ttl } = decodeLeaseKeepAliveResponse(response);
-    return `${id}: ${ttl} @${header?.revision}`;
+    const { header, ID, TTL } = decodeMessage(LeaseKeepAliveResponseSchema, response);
+    return `${ID}: ${TTL} @${header?.revision}`;
   });
 }
 
 test("LeaseGrant generates a missing ID, raises a short TTL to the minimum, and rejects a duplicate ID", async () => {
   const { api } = openApi();
-  const { id, ttl, header } = await callUnary(api, GRANT, { id: 0n, ttl: 100 });
-  expect([id > 0n, ttl, header?.revision]).toEqual([true, 100, 1]);
-  expect((await callUnary(api, GRANT, { id: 7n, ttl: 1 })).ttl).toBe(2);
-  expect((await callUnary(api, LEASES, {})).leases).toEqual([{ id: 7n }, { id }]);
-  expect(await describeRejection(callUnary(api, GRANT, { id: 7n, ttl: 1 }))).toBe(
+  const { ID, TTL, header } = await callUnary(api, GRANT, { ID: 0n, TTL: 100n });
+  expect([ID > 0n, TTL, header?.revision]).toEqual([true, 100n, 1n]);
+  expect((await callUnary(api, GRANT, { ID: 7n, TTL: 1n })).TTL).toBe(2n);
+  expect((await callUnary(api, LEASES, {})).leases).toMatchObject([{ ID: 7n }, { ID }]);
+  expect(await describeRejection(callUnary(api, GRANT, { ID: 7n, TTL: 1n }))).toBe(
     "9 etcdserver: lease already exists",
   );
 });
@@ -41,23 +40,23 @@ test("LeaseGrant generates a missing ID, raises a short TTL to the minimum, and 
 test("the remaining TTL is reported, with the keys for users who may read them", async () => {
   stopClock();
   const { api } = openApi();
-  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
-  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), lease: 7n }));
-  await callUnary(api, PUT, newPutRequest({ key: bytes("z"), lease: 7n }));
+  await callUnary(api, GRANT, { ID: 7n, TTL: 100n });
+  await callUnary(api, PUT, { key: bytes("a"), lease: 7n });
+  await callUnary(api, PUT, { key: bytes("z"), lease: 7n });
   vi.advanceTimersByTime(1);
-  const { ttl, grantedTtl, keys, header } = await callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true });
-  expect([ttl, grantedTtl, keys.map(text), header?.revision]).toEqual([99, 100, ["a", "z"], 3]);
-  expect(await callUnary(api, TIME_TO_LIVE, { id: 8n, keys: true })).toMatchObject({
-    id: 8n,
-    ttl: -1,
-    grantedTtl: 0,
+  const { TTL, grantedTTL, keys, header } = await callUnary(api, TIME_TO_LIVE, { ID: 7n, keys: true });
+  expect([TTL, grantedTTL, keys.map(text), header?.revision]).toEqual([99n, 100n, ["a", "z"], 3n]);
+  expect(await callUnary(api, TIME_TO_LIVE, { ID: 8n, keys: true })).toMatchObject({
+    ID: 8n,
+    TTL: -1n,
+    grantedTTL: 0n,
   });
   await enableAuth(api);
   const alice = await logIn(api, "alice", "a");
   const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
-  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(denied);
-  expect((await callUnary(api, TIME_TO_LIVE, { id: 7n, keys: false }, alice())).grantedTtl).toBe(100);
-  expect(await describeRejection(callUnary(api, REVOKE, { id: 7n }, alice()))).toBe(denied);
+  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { ID: 7n, keys: true }, alice()))).toBe(denied);
+  expect((await callUnary(api, TIME_TO_LIVE, { ID: 7n }, alice())).grantedTTL).toBe(100n);
+  expect(await describeRejection(callUnary(api, REVOKE, { ID: 7n }, alice()))).toBe(denied);
 });
 
 test("with auth enabled, lease calls need a user, and listing or renewing needs access to the keys", async () => {
@@ -66,8 +65,8 @@ test("with auth enabled, lease calls need a user, and listing or renewing needs 
     [7n, "a"],
     [8n, "z"],
   ] as const) {
-    await callUnary(api, GRANT, { id, ttl: 100 });
-    await callUnary(api, PUT, newPutRequest({ key: bytes(key), lease: id }));
+    await callUnary(api, GRANT, { ID: id, TTL: 100n });
+    await callUnary(api, PUT, { key: bytes(key), lease: id });
   }
   await enableAuth(api);
   const alice = await logIn(api, "alice", "a");
@@ -75,9 +74,9 @@ test("with auth enabled, lease calls need a user, and listing or renewing needs 
   const nobody = `3 ${RPC_ERRORS.userEmpty.message}`;
   const denied = `7 ${RPC_ERRORS.permissionDenied.message}`;
   const asked = [
-    callUnary(api, GRANT, { id: 9n, ttl: 100 }),
-    callUnary(api, REVOKE, { id: 9n }),
-    callUnary(api, TIME_TO_LIVE, { id: 7n, keys: false }),
+    callUnary(api, GRANT, { ID: 9n, TTL: 100n }),
+    callUnary(api, REVOKE, { ID: 9n }),
+    callUnary(api, TIME_TO_LIVE, { ID: 7n }),
     callUnary(api, LEASES, {}),
   ];
   expect(await Promise.all(asked.map(describeRejection))).toEqual(Array(4).fill(nobody));
@@ -100,23 +99,23 @@ test("with auth enabled, lease calls need a user, and listing or renewing needs 
 test("LeaseTimeToLive withholds the keys if permissions change during the call", async () => {
   const { api, node } = openApi();
   await enableAuth(api);
-  await node.propose("leaseGrant", { id: 7n, ttl: 100 });
+  node.applyNow("leaseGrant", { ID: 7n, TTL: 100n });
   const alice = await logIn(api, "alice", "a");
   node.catchUp = () => {
     node.applyNow("authRoleAdd", { name: "other" }, node.machine.auth.createCaller("root"));
   };
-  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { id: 7n, keys: true }, alice()))).toBe(
+  expect(await describeRejection(callUnary(api, TIME_TO_LIVE, { ID: 7n, keys: true }, alice()))).toBe(
     `3 ${RPC_ERRORS.authOldRevision.message}`,
   );
 });
 
 test("keep-alives are answered in order, each with the revision at its arrival", async () => {
   const { api, node } = openApi();
-  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
+  await callUnary(api, GRANT, { ID: 7n, TTL: 100n });
   const stream = openStream(api, KEEP_ALIVE);
   renew(stream, 7n);
   renew(stream, 8n);
-  node.applyNow("put", newPutRequest({ key: bytes("a") }));
+  node.applyNow("put", { key: bytes("a") });
   renew(stream, 7n);
   stream.sendEnd();
   await waitTurns();

@@ -1,7 +1,17 @@
 /** Alarms, status, hashes, snapshots, and who may ask for them. */
+
 import { createHash } from "node:crypto";
+import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
-import { AlarmAction, AlarmType, decodeSnapshotResponse, newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  DefragmentResponseSchema,
+  MoveLeaderResponseSchema,
+  SnapshotResponseSchema,
+  StatusResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import {
   callUnary,
@@ -28,35 +38,41 @@ const NOTHING = new Uint8Array(0);
 
 test("Status reports the member's version, indexes, database size, leader and alarms", async () => {
   const { api, node } = openApi();
-  await callUnary(api, PUT, newPutRequest({ key: bytes("a") }));
+  await callUnary(api, PUT, { key: bytes("a") });
   node.leader = 0n;
-  await callUnary(api, ALARM, { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace });
-  node.machine.alarms.activate(0n, AlarmType.corrupt);
-  expect(await callUnary(api, STATUS, {})).toEqual({
-    header: { clusterId: node.clusterId, memberId: node.memberId, revision: 2, raftTerm: 2 },
-    version: "3.5.16",
-    dbSize: node.dbSize,
-    leader: 0n,
-    raftIndex: 2,
-    raftTerm: 2,
-    raftAppliedIndex: 2,
-    errors: ["etcdserver: no leader", "memberID:7 alarm:NOSPACE ", "alarm:CORRUPT "],
-    dbSizeInUse: node.dbSizeInUse,
-    storageVersion: "",
-    dbSizeQuota: 0,
-    isLearner: false,
+  await callUnary(api, ALARM, {
+    action: AlarmRequest_AlarmAction.ACTIVATE,
+    memberID: 7n,
+    alarm: AlarmType.NOSPACE,
   });
+  node.machine.alarms.activate(0n, AlarmType.CORRUPT);
+  expect(await callUnary(api, STATUS, {})).toEqual(
+    create(StatusResponseSchema, {
+      header: { clusterId: node.clusterId, memberId: node.memberId, revision: 2n, raftTerm: 2n },
+      version: "3.5.16",
+      dbSize: BigInt(node.dbSize),
+      leader: 0n,
+      raftIndex: 2n,
+      raftTerm: 2n,
+      raftAppliedIndex: 2n,
+      errors: ["etcdserver: no leader", "memberID:7 alarm:NOSPACE ", "alarm:CORRUPT "],
+      dbSizeInUse: BigInt(node.dbSizeInUse),
+      storageVersion: "",
+      dbSizeQuota: 0n,
+      isLearner: false,
+    }),
+  );
 });
 
 test("Alarm rejects an unknown action or type, which would crash etcd, before it is proposed", async () => {
   const { api, node } = openApi();
   for (const request of [
-    { action: AlarmAction.activate, memberId: 7n, alarm: 3 },
-    { action: AlarmAction.activate, memberId: 7n, alarm: -1 },
-    { action: 3, memberId: 7n, alarm: AlarmType.nospace },
-    { action: -1, memberId: 7n, alarm: AlarmType.nospace },
+    { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: 7n, alarm: 3 },
+    { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: 7n, alarm: -1 },
+    { action: 3, memberID: 7n, alarm: AlarmType.NOSPACE },
+    { action: -1, memberID: 7n, alarm: AlarmType.NOSPACE },
   ]) {
-    expect(await describeRejection(callUnary(api, ALARM, request))).toBe(
+    expect(await describeRejection(callUnary(api, ALARM, request as never))).toBe(
       `3 ${RPC_ERRORS.invalidAlarm.message}`,
     );
   }
@@ -65,13 +81,15 @@ test("Alarm rejects an unknown action or type, which would crash etcd, before it
 
 test("any client may list alarms, but only root may activate or deactivate them", async () => {
   const { api } = openApi();
-  const raised = { action: AlarmAction.activate, memberId: 7n, alarm: AlarmType.nospace };
-  expect((await callUnary(api, ALARM, raised)).alarms).toEqual([{ memberId: 7n, alarm: AlarmType.nospace }]);
+  const raised = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID: 7n, alarm: AlarmType.NOSPACE };
+  expect((await callUnary(api, ALARM, raised)).alarms).toMatchObject([
+    { memberID: 7n, alarm: AlarmType.NOSPACE },
+  ]);
   await enableAuth(api);
-  const all = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
+  const all = { action: AlarmRequest_AlarmAction.GET, memberID: 0n, alarm: AlarmType.NONE };
   const { alarms, header } = await callUnary(api, ALARM, all);
-  expect([alarms.length, header?.revision]).toEqual([1, 1]);
-  const ended = { ...raised, action: AlarmAction.deactivate };
+  expect([alarms.length, header?.revision]).toEqual([1, 1n]);
+  const ended = { ...raised, action: AlarmRequest_AlarmAction.DEACTIVATE };
   const alice = await logIn(api, "alice", "a");
   for (const request of [raised, ended]) {
     expect(await describeRejection(callUnary(api, ALARM, request))).toBe(`3 ${RPC_ERRORS.userEmpty.message}`);
@@ -86,13 +104,13 @@ test("any client may list alarms, but only root may activate or deactivate them"
 
 test("HashKV covers the keys up to a revision, and differs from the database Hash", async () => {
   const { api } = openApi();
-  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("1") }));
-  const before = await callUnary(api, HASH_KV, { revision: 0 });
-  await callUnary(api, PUT, newPutRequest({ key: bytes("a"), value: bytes("2") }));
-  const now = await callUnary(api, HASH_KV, { revision: 2 });
-  expect([now.hash, now.compactRevision, now.header?.revision]).toEqual([before.hash, -1, 3]);
+  await callUnary(api, PUT, { key: bytes("a"), value: bytes("1") });
+  const before = await callUnary(api, HASH_KV, { revision: 0n });
+  await callUnary(api, PUT, { key: bytes("a"), value: bytes("2") });
+  const now = await callUnary(api, HASH_KV, { revision: 2n });
+  expect([now.hash, now.compactRevision, now.header?.revision]).toEqual([before.hash, -1n, 3n]);
   const { hash, header } = await callUnary(api, HASH, {});
-  expect([hash === now.hash, header?.revision]).toEqual([false, 3]);
+  expect([hash === now.hash, header?.revision]).toEqual([false, 3n]);
 });
 
 test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's messages", async () => {
@@ -106,7 +124,7 @@ test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's 
     [(): TestCall => new TestCall("", { token: "x.1" }), "2 auth: invalid auth token"],
   ] as const) {
     expect(await describeRejection(callUnary(api, HASH, {}, call?.()))).toBe(refusal);
-    expect(await describeRejection(callUnary(api, HASH_KV, { revision: 0 }, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, HASH_KV, { revision: 0n }, call?.()))).toBe(refusal);
     expect(await describeRejection(callUnary(api, DEFRAGMENT, {}, call?.()))).toBe(refusal);
     const stream = openServerStream(api, SNAPSHOT, NOTHING, call?.());
     await waitTurns();
@@ -116,7 +134,7 @@ test("Hash, HashKV, Defragment and Snapshot reject non-root callers with etcd's 
     ]);
   }
   const root = await logIn(api, "root", ROOT_PASSWORD);
-  expect(await callUnary(api, DEFRAGMENT, {}, root())).toEqual({ header: undefined });
+  expect(await callUnary(api, DEFRAGMENT, {}, root())).toEqual(create(DefragmentResponseSchema));
   expect(defragment).toHaveBeenCalledOnce();
 });
 
@@ -128,31 +146,29 @@ test("only root may call MoveLeader and Downgrade", async () => {
     [undefined, `3 ${RPC_ERRORS.userEmpty.message}`],
     [alice, `7 ${RPC_ERRORS.permissionDenied.message}`],
   ] as const) {
-    expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetId: 7n }, call?.()))).toBe(refusal);
-    expect(await describeRejection(callUnary(api, DOWNGRADE, { action: 0, version: "3.4" }, call?.()))).toBe(
-      refusal,
-    );
+    expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetID: 7n }, call?.()))).toBe(refusal);
+    expect(await describeRejection(callUnary(api, DOWNGRADE, { version: "3.4" }, call?.()))).toBe(refusal);
   }
   const root = await logIn(api, "root", ROOT_PASSWORD);
-  await callUnary(api, MOVE_LEADER, { targetId: 7n }, root());
+  await callUnary(api, MOVE_LEADER, { targetID: 7n }, root());
   expect(node.transfers).toEqual([7n]);
-  expect((await callUnary(api, DOWNGRADE, { action: 0, version: "3.4" }, root())).version).toBe("3.5.0");
+  expect((await callUnary(api, DOWNGRADE, { version: "3.4" }, root())).version).toBe("3.5.0");
 });
 
 test("MoveLeader succeeds only on the leader", async () => {
   const { api, node } = openApi();
-  expect(await callUnary(api, MOVE_LEADER, { targetId: 7n })).toEqual({ header: undefined });
+  expect(await callUnary(api, MOVE_LEADER, { targetID: 7n })).toEqual(create(MoveLeaderResponseSchema));
   expect(node.transfers).toEqual([7n]);
   node.isLeader = false;
-  expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetId: 7n }))).toBe(
+  expect(await describeRejection(callUnary(api, MOVE_LEADER, { targetID: 7n }))).toBe(
     "9 etcdserver: not leader",
   );
 });
 
 test("Downgrade responds with the cluster version", async () => {
   const { api } = openApi();
-  const { version, header } = await callUnary(api, DOWNGRADE, { action: 0, version: "3.4" });
-  expect([version, header?.revision]).toEqual(["3.5.0", 1]);
+  const { version, header } = await callUnary(api, DOWNGRADE, { version: "3.4" });
+  expect([version, header?.revision]).toEqual(["3.5.0", 1n]);
 });
 
 /** Yields chunks of these sizes, with varying bytes. */
@@ -175,21 +191,16 @@ test("a snapshot is sent in blobs of 32 KiB, followed by its SHA-256 hash", asyn
     Object.assign(node, { snapshotChunks: generateChunks(sizes), snapshotSize: size });
     const stream = openServerStream(api, SNAPSHOT, NOTHING);
     await waitForEnd(stream);
-    const sent = stream.written.map(decodeSnapshotResponse);
+    const sent = stream.written.map((message) => decodeMessage(SnapshotResponseSchema, message));
     const blobs = sent.slice(0, -1).map(({ blob }) => Buffer.from(blob));
     const whole = Buffer.concat(blobs);
     expect([whole.length, stream.status]).toEqual([size, "ok"]);
     expect(blobs.slice(0, -1).every(({ length }) => length === 32_768)).toBe(true);
     let left = size;
     for (const { blob, remainingBytes } of sent.slice(0, -1))
-      expect(remainingBytes).toBe((left -= blob.length));
+      expect(remainingBytes).toBe(BigInt((left -= blob.length)));
     const digest = createHash("sha256").update(whole).digest();
-    expect(sent.at(-1)).toEqual({
-      header: undefined,
-      remainingBytes: 0,
-      blob: new Uint8Array(digest),
-      version: "",
-    });
+    expect(sent.at(-1)).toEqual(create(SnapshotResponseSchema, { blob: new Uint8Array(digest) }));
   }
 });
 

@@ -4,31 +4,35 @@ import { EventEmitter, once } from "node:events";
 import { connect } from "node:http2";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
+import { create, type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
 import { NO_ROOM } from "#wire/grpc/run-with-reservation.ts";
-import { Election } from "#wire/proto/gen/election.ts";
-import * as rpc from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { Election } from "#wire/proto/gen/election_pb.ts";
+import { RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
+import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
-import { callUnary, type Method, TestCall } from "./support/calls.ts";
+import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
+import { callUnary, TestCall } from "./support/calls.ts";
 import { TestNode } from "./support/node.ts";
-import { bytes, openApi } from "./support/open.ts";
+import { bytes, type Op, openApi, type Txn } from "./support/open.ts";
 import { serveV3 } from "./support/serve.ts";
 
 const MB = 1_000_000;
 const { KV, Lease } = rpc;
 const KEY = bytes("a");
 const ALL = { key: KEY, rangeEnd: bytes("b") };
-const READ = rpc.newRequestOp({ requestRange: rpc.newRangeRequest(ALL) });
-const WRITE = rpc.newRequestOp({ requestPut: rpc.newPutRequest({ key: bytes("written") }) });
-const PREVIOUS = rpc.newPutRequest({ key: KEY, prevKv: true, ignoreValue: true });
-const txn = (...success: rpc.RequestOp[]): rpc.TxnRequest => rpc.newTxnRequest({ success });
+const READ: Op = { request: { case: "requestRange", value: ALL } };
+const WRITE: Op = { request: { case: "requestPut", value: { key: bytes("written") } } };
+const PREVIOUS = { key: KEY, prevKv: true, ignoreValue: true };
+const txn = (...success: Op[]): Txn => ({ success });
 
 function store(node: TestNode, key: Uint8Array, length: number): void {
-  node.applyNow("put", rpc.newPutRequest({ key, value: new Uint8Array(length).fill(key.at(-1) ?? 0) }));
+  node.applyNow("put", { key, value: new Uint8Array(length).fill(key.at(-1) ?? 0) });
 }
 
 /** One connection that may hold four responses of a megabyte. A response stays unread until `read`. */
@@ -39,8 +43,13 @@ function openConnection() {
   const account = budget.open(socket as never);
   onTestFinished(() => void socket.emit("close"));
   const unread: Reservation[] = [];
-  const send = async <Q, R>(method: Method<Q, R>, request: Q): Promise<R> => {
-    const call = Object.assign(new TestCall(method.path), { reservation: new Reservation(account) });
+  const send = async <I extends DescMessage, O extends DescMessage>(
+    method: RpcMethod<I, O>,
+    request: MessageInitShape<I>,
+  ): Promise<MessageShape<O>> => {
+    const call = Object.assign(new TestCall(getMethodPath(method)), {
+      reservation: new Reservation(account),
+    });
     try {
       return await callUnary(api, method, request, call);
     } finally {
@@ -71,12 +80,13 @@ function openConnection() {
 
 type Send = ReturnType<typeof openConnection>["send"];
 const REQUESTS: Readonly<Record<string, (send: Send) => Promise<unknown>>> = {
-  ranges: (send) => send(KV.Range, rpc.newRangeRequest(ALL)),
-  "puts with prevKv": (send) => send(KV.Put, PREVIOUS),
-  transactions: (send) => send(KV.Txn, txn(WRITE, READ)),
-  "nested transactions": (send) => send(KV.Txn, txn(WRITE, rpc.newRequestOp({ requestTxn: txn(READ) }))),
-  "read-only transactions": (send) => send(KV.Txn, txn(READ)),
-  "lists of a lease's keys": (send) => send(Lease.LeaseTimeToLive, { id: 1n, keys: true }),
+  ranges: (send) => send(KV.method.range, ALL),
+  "puts with prevKv": (send) => send(KV.method.put, PREVIOUS),
+  transactions: (send) => send(KV.method.txn, txn(WRITE, READ)),
+  "nested transactions": (send) =>
+    send(KV.method.txn, txn(WRITE, { request: { case: "requestTxn", value: txn(READ) } })),
+  "read-only transactions": (send) => send(KV.method.txn, txn(READ)),
+  "lists of a lease's keys": (send) => send(Lease.method.leaseTimeToLive, { ID: 1n, keys: true }),
 };
 
 test.for(Object.entries(REQUESTS))(
@@ -84,13 +94,13 @@ test.for(Object.entries(REQUESTS))(
   async ([, start]) => {
     const { node, send, read, readAll, waitForUnread, megabytes } = openConnection();
     store(node, KEY, MB);
-    node.applyNow("leaseGrant", { id: 1n, ttl: 100 });
-    node.applyNow("put", rpc.newPutRequest({ key: new Uint8Array(MB).fill(1), lease: 1n }));
+    node.applyNow("leaseGrant", { ID: 1n, TTL: 100n });
+    node.applyNow("put", { key: new Uint8Array(MB).fill(1), lease: 1n });
     const responses = Array.from({ length: 12 }, () => start(send));
     await waitForUnread(4);
     expect(megabytes()).toBe(4);
     expect(node.proposed.length).toBeLessThanOrEqual(4);
-    await send(KV.Put, rpc.newPutRequest({ key: bytes("small"), value: new Uint8Array(5000) }));
+    await send(KV.method.put, { key: bytes("small"), value: new Uint8Array(5000) });
     await readAll(responses);
     read();
     expect(megabytes()).toBe(0);
@@ -112,8 +122,8 @@ test.for(["puts with prevKv", "transactions", "nested transactions"])(
       4,
       name.startsWith("puts") ? 16 : 4,
     ]);
-    node.applyNow("deleteRange", rpc.newDeleteRangeRequest(ALL));
-    node.applyNow("compaction", { revision: node.machine.kv.revision, physical: false });
+    node.applyNow("deleteRange", ALL);
+    node.applyNow("compaction", { revision: BigInt(node.machine.kv.revision) });
     for (let at = 0; at < 20; at++) node.machine.kv.compactSlice();
     await readAll(responses);
   },
@@ -122,7 +132,7 @@ test.for(["puts with prevKv", "transactions", "nested transactions"])(
 test("a deletion whose previous values need more than 64 MiB is rejected before it deletes", async () => {
   const { api, node } = openApi();
   for (let at = 0; at < 68; at++) store(node, bytes(`a${at}`), MB);
-  const rejected = callUnary(api, KV.DeleteRange, rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }));
+  const rejected = callUnary(api, KV.method.deleteRange, { ...ALL, prevKv: true });
   await expect(rejected).rejects.toMatchObject({
     code: Code.resourceExhausted,
     message: expect.stringContaining("in pages"),
@@ -132,7 +142,7 @@ test("a deletion whose previous values need more than 64 MiB is rejected before 
 
 test("a write whose response has grown too large is not answered as if it was rejected", async () => {
   const { api, node } = openApi();
-  const answer = callUnary(api, KV.Txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
+  const answer = callUnary(api, KV.method.txn, txn(WRITE, ...Array.from({ length: 127 }, () => READ)));
   store(node, KEY, MB);
   await expect(answer).rejects.toMatchObject({
     code: Code.unknown,
@@ -143,10 +153,10 @@ test("a write whose response has grown too large is not answered as if it was re
 
 test("a client with too many waiting requests is rejected before they are proposed", async () => {
   const { node, send, readAll } = openConnection();
-  const put = rpc.newPutRequest({ key: KEY, value: new Uint8Array(MB) });
+  const put = { key: KEY, value: new Uint8Array(MB) };
   const codes = await readAll(
     Array.from({ length: 12 }, () =>
-      send(KV.Put, put).then(
+      send(KV.method.put, put).then(
         () => Code.ok,
         (error: { code: Code }) => error.code,
       ),
@@ -163,11 +173,11 @@ test("a call that finds no room to wait gets its retry time in a trailer", async
   onTestFinished(() => (session.destroy(), served.close()));
   const stream = session.request({
     ":method": "POST",
-    ":path": KV.Put.path,
+    ":path": getMethodPath(KV.method.put),
     "content-type": "application/grpc",
   });
   const [trailers] = (await once(
-    stream.end(message(rpc.encodePutRequest(PREVIOUS))),
+    stream.end(message(encodeMessage(rpc.PutRequestSchema, PREVIOUS))),
     "response",
   )) as unknown[];
   expect(trailers).toMatchObject({ "grpc-status": "8", "grpc-retry-pushback-ms": "1000" });
@@ -178,16 +188,24 @@ test("a member reads nothing for a response that no client waits for", () => {
   store(node, KEY, 1);
   const reads = vi.spyOn(node.backend, "getRevision");
   const { kv } = node.machine;
-  const put = rpc.newPutRequest({ key: KEY, prevKv: true });
+  const put = create(rpc.PutRequestSchema, { key: KEY, prevKv: true });
   kv.put(put, false);
-  kv.txn(txn(rpc.newRequestOp({ requestTxn: txn(READ, rpc.newRequestOp({ requestPut: put })) })), false);
-  kv.deleteRange(rpc.newDeleteRangeRequest({ ...ALL, prevKv: true }), false);
+  kv.txn(
+    create(
+      rpc.TxnRequestSchema,
+      txn({
+        request: { case: "requestTxn", value: txn(READ, { request: { case: "requestPut", value: put } }) },
+      }),
+    ),
+    false,
+  );
+  kv.deleteRange(create(rpc.DeleteRangeRequestSchema, { ...ALL, prevKv: true }), false);
   expect(reads).not.toHaveBeenCalled();
 });
 
 test.for([
   ["values", {}],
-  ["descending values with a limit", { sortOrder: rpc.SortOrder.descend, limit: 30 }],
+  ["descending values with a limit", { sortOrder: rpc.RangeRequest_SortOrder.DESCEND, limit: 30n }],
   ["keys", { keysOnly: true }],
 ] as const)("a large range of %s is read only as fast as its client takes it", async ([, options]) => {
   const served = await serveV3();
@@ -195,26 +213,28 @@ test.for([
   onTestFinished(() => (session.destroy(), served.close()));
   const { node } = served;
   for (let at = 0; at < 40; at++) store(node, bytes(`a${at}`.padEnd(250_000, "k")), 1000 * at);
-  const request = rpc.newRangeRequest({ ...ALL, ...options });
-  const { kvs, more } = rpc.decodeRangeResponse(rpc.encodeRangeResponse(node.machine.kv.range(request)));
+  const request = create(rpc.RangeRequestSchema, { ...ALL, ...options });
+  const { kvs, more } = decodeMessage(
+    rpc.RangeResponseSchema,
+    encodeMessage(RangeResultSchema, node.machine.kv.range(request)),
+  );
   const reads = vi.spyOn(node.backend, "getRevision");
   const stream = session.request({
     ":method": "POST",
-    ":path": KV.Range.path,
+    ":path": getMethodPath(KV.method.range),
     "content-type": "application/grpc",
   });
   await new Promise((resolve) => {
-    stream.end(message(rpc.encodeRangeRequest(request))).once("readable", resolve);
+    stream.end(message(encodeMessage(rpc.RangeRequestSchema, request))).once("readable", resolve);
   });
   for (let at = 0; at < 50; at++) await turn();
   // The length of keys without their values is known only after reading them once.
   expect(reads.mock.calls.length).toBeLessThan(request.keysOnly ? 45 : 5);
-  node.applyNow("deleteRange", rpc.newDeleteRangeRequest(ALL));
+  node.applyNow("deleteRange", ALL);
   const body = await buffer(stream);
-  const found = rpc.decodeRangeResponse(new Uint8Array(body.subarray(5)));
-  expect([body.readUInt32BE(1), found.count, found.more]).toEqual([body.length - 5, 40, more]);
-  const encodeKvs = (list: typeof kvs): Uint8Array =>
-    rpc.encodeRangeResponse(rpc.newRangeResponse({ kvs: list }));
+  const found = decodeMessage(rpc.RangeResponseSchema, new Uint8Array(body.subarray(5)));
+  expect([body.readUInt32BE(1), found.count, found.more]).toEqual([body.length - 5, 40n, more]);
+  const encodeKvs = (list: typeof kvs): Uint8Array => encodeMessage(rpc.RangeResponseSchema, { kvs: list });
   expect(Buffer.compare(encodeKvs(found.kvs), encodeKvs(kvs))).toBe(0);
 });
 
@@ -225,10 +245,10 @@ test("a waiting candidate is charged for its large value until its call ends", a
   const reservation = new Reservation(budget.open(socket as never));
   onTestFinished(() => void socket.emit("close"));
   store(node, bytes("e/leader"), 1);
-  await callUnary(api, Lease.LeaseGrant, { id: 1n, ttl: 100 });
-  const call = Object.assign(new TestCall(Election.Campaign.path), { reservation });
+  await callUnary(api, Lease.method.leaseGrant, { ID: 1n, TTL: 100n });
+  const call = Object.assign(new TestCall(getMethodPath(Election.method.campaign)), { reservation });
   const request = { name: bytes("e"), lease: 1n, value: new Uint8Array(MB) };
-  const campaign = callUnary(api, Election.Campaign, request, call);
+  const campaign = callUnary(api, Election.method.campaign, request, call);
   await expect.poll(() => node.watches.watchCount).toBe(1);
   await expect.poll(() => budget.bytes).toBeGreaterThan(MB);
   call.cancel();

@@ -1,27 +1,35 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
   Auth,
   KV,
-  newPutRequest,
-  newRangeRequest,
-  RANGE_RESPONSE,
-  type RangeRequest,
+  PutRequestSchema,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
   type RangeResponse,
-  SortTarget,
-} from "#wire/proto/gen/rpc.ts";
+  RangeResponseSchema,
+  RangeStreamResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { callUnary, openServerStream, TestCall, type TestStream, waitTurns } from "./support/calls.ts";
 import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 
-const ALL = newRangeRequest({ key: bytes("a"), rangeEnd: bytes("b") });
+const ALL = { key: bytes("a"), rangeEnd: bytes("b") };
 
 function withKeys(count: number, valueBytes = 1) {
   const { api, node } = openApi();
   const put = (key: string) =>
-    node.machine.kv.put(newPutRequest({ key: bytes(key), value: new Uint8Array(valueBytes) }));
+    node.machine.kv.put(create(PutRequestSchema, { key: bytes(key), value: new Uint8Array(valueBytes) }));
   for (let at = 0; at < count; at++) put(`a${at}`);
-  const open = (request: RangeRequest, call?: TestCall): TestStream =>
-    openServerStream(api, KV.RangeStream.path, KV.RangeStream.encodeRequest(request), call);
+  const open = (request: MessageInitShape<typeof RangeRequestSchema>, call?: TestCall): TestStream =>
+    openServerStream(
+      api,
+      getMethodPath(KV.method.rangeStream),
+      encodeMessage(RangeRequestSchema, request),
+      call,
+    );
   /** Opens a stream whose client stops reading after one message. */
   const stall = async (call?: TestCall): Promise<TestStream> => {
     const stream = open(ALL, call);
@@ -37,7 +45,8 @@ async function readParts(stream: TestStream): Promise<RangeResponse[]> {
   stream.drain();
   while (stream.status === undefined) await waitTurns();
   return stream.written.map(
-    (message) => KV.RangeStream.decodeResponse(message).rangeResponse ?? RANGE_RESPONSE,
+    (message) =>
+      decodeMessage(RangeStreamResponseSchema, message).rangeResponse ?? create(RangeResponseSchema),
   );
 }
 
@@ -51,24 +60,24 @@ test("RangeStream's messages add up to the response of Range", async () => {
   const ends = ["", "\0", "a", "a100", "a1001"].map((end) => ({
     key: bytes("a10"),
     rangeEnd: bytes(end),
-    limit: 40,
+    limit: 40n,
   }));
-  const limits = [1, 10, 11, 30].flatMap((limit) => [{ limit }, { limit, revision: 31 }]);
+  const limits = [1n, 10n, 11n, 30n].flatMap((limit) => [{ limit }, { limit, revision: 31n }]);
   for (const more of [
     ...ends,
     ...limits,
-    { countOnly: true, limit: 1 },
-    { keysOnly: true, revision: 99, limit: -1 },
+    { countOnly: true, limit: 1n },
+    { keysOnly: true, revision: 99n, limit: -1n },
   ]) {
     const request = { ...ALL, ...more };
-    expect(merged(await readParts(open(request)))).toEqual(await callUnary(api, KV.Range, request));
+    expect(merged(await readParts(open(request)))).toEqual(await callUnary(api, KV.method.range, request));
   }
 });
 
 test("RangeStream's messages double in size as in etcd, and only the last has a header and a count", async () => {
   const parts = await readParts(withKeys(75).open(ALL));
   expect(parts.map(({ kvs }) => kvs.length)).toEqual([10, 20, 40, 5]);
-  expect(parts.filter(({ header, count }) => header !== undefined || count > 0)).toEqual(parts.slice(-1));
+  expect(parts.filter(({ header, count }) => header !== undefined || count > 0n)).toEqual(parts.slice(-1));
 });
 
 test("RangeStream ends a message early when values are large", async () => {
@@ -78,13 +87,13 @@ test("RangeStream ends a message early when values are large", async () => {
 
 test("RangeStream gives a slow client the starting revision, and fails if that is compacted", async () => {
   const { api, put, stall } = withKeys(40);
-  const before = await callUnary(api, KV.Range, ALL);
+  const before = await callUnary(api, KV.method.range, ALL);
   const first = await stall();
   const second = await stall();
   put("a9");
   put("az");
   expect(merged(await readParts(first))).toEqual(before);
-  await callUnary(api, KV.Compact, { revision: 43, physical: false });
+  await callUnary(api, KV.method.compact, { revision: 43n });
   expect(await readParts(second)).toHaveLength(1);
   expect(second.status).toBe(RPC_ERRORS.compacted);
 });
@@ -95,7 +104,7 @@ test("RangeStream stops sending after the caller's role is revoked", async () =>
   const stream = await stall((await logIn(api, "alice", "a"))());
   await callUnary(
     api,
-    Auth.UserRevokeRole,
+    Auth.method.userRevokeRole,
     { name: "alice", role: "ofA" },
     (await logIn(api, "root", ROOT_PASSWORD))(),
   );
@@ -123,7 +132,7 @@ test("RangeStream ends when its client cancels or the server stops", async () =>
 });
 
 test("RangeStream rejects a sort target without an order", async () => {
-  const stream = withKeys(1).open({ ...ALL, sortTarget: SortTarget.value });
+  const stream = withKeys(1).open({ ...ALL, sortTarget: RangeRequest_SortTarget.VALUE });
   expect(await readParts(stream)).toEqual([]);
   expect(stream.status).toMatchObject({ code: Code.unimplemented });
 });

@@ -1,16 +1,8 @@
 /** The metrics of the v3 state. */
+
 import { expect, test } from "vitest";
-import {
-  encodeWatchRequest,
-  newCompactionRequest,
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
-} from "#wire/proto/gen/rpc.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { callUnary, openServerStream, openStream, waitTurns } from "./support/calls.ts";
 import {
   COMPACT,
@@ -26,31 +18,30 @@ import {
   TXN,
   WATCH,
 } from "./support/methods.ts";
-import { bytes, openApi } from "./support/open.ts";
+import { bytes, type Op, openApi } from "./support/open.ts";
 
 test("operations, leases, watches and the database have metrics", async () => {
   const { api, registry, node } = openApi({ quotaBytes: 1000 });
   const key = bytes("a");
   const stream = openStream(api, WATCH);
-  const createRequest = newWatchCreateRequest({ key });
-  stream.send(encodeWatchRequest(newWatchRequest({ createRequest })));
-  const put = newPutRequest({ key, value: bytes("123") });
+  stream.send(encodeMessage(WatchRequestSchema, { requestUnion: { case: "createRequest", value: { key } } }));
+  const put = { key, value: bytes("123") };
   await callUnary(api, PUT, put);
-  await callUnary(api, RANGE, newRangeRequest({ key }));
-  await callUnary(api, RANGE, newRangeRequest({ key, rangeEnd: bytes("b") }));
-  const success = [
-    newRequestOp({ requestPut: put }),
-    newRequestOp({ requestRange: newRangeRequest({ key }) }),
+  await callUnary(api, RANGE, { key });
+  await callUnary(api, RANGE, { key, rangeEnd: bytes("b") });
+  const success: Op[] = [
+    { request: { case: "requestPut", value: put } },
+    { request: { case: "requestRange", value: { key } } },
   ];
-  await callUnary(api, TXN, newTxnRequest({ success }));
-  await callUnary(api, TXN, newTxnRequest({ success: success.slice(0, 1) }));
-  await callUnary(api, DELETE, newDeleteRangeRequest({ key }));
-  await callUnary(api, COMPACT, newCompactionRequest({ revision: 3 }));
-  for (const id of [1n, 2n]) await callUnary(api, GRANT, { id, ttl: 100 });
-  await callUnary(api, REVOKE, { id: 1n });
+  await callUnary(api, TXN, { success });
+  await callUnary(api, TXN, { success: success.slice(0, 1) });
+  await callUnary(api, DELETE, { key });
+  await callUnary(api, COMPACT, { revision: 3n });
+  for (const id of [1n, 2n]) await callUnary(api, GRANT, { ID: id, TTL: 100n });
+  await callUnary(api, REVOKE, { ID: 1n });
   node.machine.lessor.renew(2n, performance.now());
   await callUnary(api, HASH, {});
-  await callUnary(api, HASH_KV, { revision: 0 });
+  await callUnary(api, HASH_KV, {});
   await callUnary(api, DEFRAGMENT, {});
   openServerStream(api, SNAPSHOT, new Uint8Array(0));
   await waitTurns(20);

@@ -1,21 +1,23 @@
 /** The v3 part of a data directory, on real files; how members use it is in `v3-port.test.ts`. */
+
 import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { buildV3Options, Databases } from "#node/member/data/databases.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { temporaryFolder } from "#test/unit/etcd/wal/support/logs.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 test("a database that was installed during shutdown and never adopted is closed with the others", async () => {
   const folder = temporaryFolder();
   const databases = new Databases({ folder, logger: silentLogger }, V3_OPTIONS);
   const { kv, backend } = await databases.open({ isNew: true, snapshotIndex: 0 }, 0);
   const key = new Uint8Array([107]);
-  kv.put(newPutRequest({ key }));
+  kv.put(create(PutRequestSchema, { key }));
   backend.setConsistentIndex(9, 1);
   const view = backend.takeView();
   const { chunks } = await view.streamBboltFile();

@@ -1,4 +1,5 @@
 /** Data directories that a member must not start from. Each rejection leaves the files unchanged. */
+
 import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -18,7 +19,8 @@ import { writeBbolt } from "#test/unit/etcd/storage/support/files.ts";
 import { write } from "#test/unit/etcd/storage/support/key-values.ts";
 import { put } from "#test/unit/node/member/group.ts";
 import { failIfBootstrapped, Lab, type MemberSlot, newCluster } from "#test/unit/node/member/running.ts";
-import { encodeInternalRaftRequest, newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 
 let lab: Lab;
@@ -98,7 +100,7 @@ test.each([
   ["a v2 entry", { entry: encodeRequest(setVersion("3.6.0")) }],
   [
     "a v3 entry",
-    { entry: encodeInternalRaftRequest(newInternalRaftRequest({ clusterVersionSet: { ver: "3.7.0" } })) },
+    { entry: encodeMessage(InternalRaftRequestSchema, { clusterVersionSet: { ver: "3.7.0" } }) },
   ],
 ])("rejects data of a newer etcd, with the version in %s", async (_, data) => {
   await writeEtcdData(data);

@@ -1,12 +1,13 @@
 /** Findings for members that do not respond name the symptom and a command to run. */
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { assessEndpoint } from "#tools/doctor/assess/endpoint.ts";
 import type { OtherServer } from "#tools/identify-server.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
-import { newMember } from "#wire/proto/gen/rpc.ts";
+import { MemberSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 const URL = "http://10.0.0.1:2379";
-const MEMBER = newMember({ id: 0xabcn, name: "infra1", clientUrls: [URL] });
+const MEMBER = create(MemberSchema, { ID: 0xabcn, name: "infra1", clientURLs: [URL] });
 
 /** Returns the finding as `CODE: what; fix`. */
 function findingText(connection: ProbeResult, reason = "", other?: OtherServer): string | undefined {

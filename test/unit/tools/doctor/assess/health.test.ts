@@ -1,22 +1,31 @@
 /** Findings for a running cluster, including alarms and missing information. */
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { assessRunningCluster } from "#tools/doctor/assess/health.ts";
 import type { EndpointFacts } from "#tools/doctor/collect/health.ts";
-import { newMember, newResponseHeader, newStatusResponse, type StatusResponse } from "#wire/proto/gen/rpc.ts";
+import {
+  MemberSchema,
+  ResponseHeaderSchema,
+  type StatusResponse,
+  StatusResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 
 const NOW = new Date("2026-03-01T12:00:00Z");
 
-function endpoint(errors: readonly string[], metrics: Readonly<Record<string, number>> = {}): EndpointFacts {
-  const header = newResponseHeader({ clusterId: 1n, memberId: 7n, revision: 42 });
+function endpoint(
+  errors: string[],
+  metrics: Readonly<Record<string, number>> = {},
+): EndpointFacts & { readonly status: StatusResponse } {
+  const header = create(ResponseHeaderSchema, { clusterId: 1n, memberId: 7n, revision: 42n });
   return {
     url: "http://a:2379",
     connection: { type: "connected", shown: undefined, answer: "" },
-    status: newStatusResponse({
+    status: create(StatusResponseSchema, {
       header,
       version: "3.5.16",
       leader: 7n,
-      raftIndex: 9,
-      raftAppliedIndex: 9,
+      raftIndex: 9n,
+      raftAppliedIndex: 9n,
       errors,
     }),
     reason: "",
@@ -29,7 +38,7 @@ function endpoint(errors: readonly string[], metrics: Readonly<Record<string, nu
 const codes = (one: EndpointFacts): string[] =>
   assessRunningCluster({
     endpoints: [one],
-    members: [newMember({ id: 7n, name: "a", clientUrls: ["http://a:2379"] })],
+    members: [create(MemberSchema, { ID: 7n, name: "a", clientURLs: ["http://a:2379"] })],
     now: NOW,
     isAutoTls: false,
   }).findings.map(({ code }) => code);
@@ -46,8 +55,8 @@ test("a learner that has never started does not count toward the quorum", () => 
     assessRunningCluster({
       endpoints: [endpoint([])],
       members: [
-        newMember({ id: 7n, name: "a" }),
-        newMember({ id: 8n, peerUrls: ["http://b:2380"], isLearner }),
+        create(MemberSchema, { ID: 7n, name: "a" }),
+        create(MemberSchema, { ID: 8n, peerURLs: ["http://b:2380"], isLearner }),
       ],
       now: NOW,
       isAutoTls: false,
@@ -59,7 +68,7 @@ test("a learner that has never started does not count toward the quorum", () => 
 test("the leader is reported even without a member list", () => {
   const seen = (leader: bigint): string => {
     const one = endpoint([]);
-    const status = newStatusResponse({ ...one.status, leader });
+    const status = { ...one.status, leader };
     return assessRunningCluster({
       endpoints: [{ ...one, status, serves: leader !== 0n }],
       members: [],
@@ -76,16 +85,16 @@ const checkClusterWith = (...statuses: readonly Partial<StatusResponse>[]): stri
   assessRunningCluster({
     endpoints: statuses.map((status, at) => {
       const one = endpoint([], { etcd_server_quota_backend_bytes: 1000 });
-      const header = newResponseHeader({ clusterId: 1n, memberId: BigInt(at + 1) });
+      const header = create(ResponseHeaderSchema, { clusterId: 1n, memberId: BigInt(at + 1) });
       return {
         ...one,
         url: `http://${at + 1}:2379`,
-        status: newStatusResponse({ ...one.status, header, leader: 1n, ...status }),
+        status: { ...one.status, header, leader: 1n, ...status },
         serves: status.raftAppliedIndex === undefined && status.leader !== 0n,
       };
     }),
     members: [1, 2, 3].map((n) =>
-      newMember({ id: BigInt(n), name: `${n}`, clientUrls: [`http://${n}:2379`] }),
+      create(MemberSchema, { ID: BigInt(n), name: `${n}`, clientURLs: [`http://${n}:2379`] }),
     ),
     now: NOW,
     isAutoTls: false,
@@ -93,10 +102,10 @@ const checkClusterWith = (...statuses: readonly Partial<StatusResponse>[]): stri
 
 test("doctor reports a member that is cut off or stuck, and a cluster without a leader", () => {
   expect(checkClusterWith({}, {}, {})).toEqual([]);
-  expect(checkClusterWith({}, {}, { leader: 0n, raftIndex: 5, raftAppliedIndex: 5 })).toEqual([
+  expect(checkClusterWith({}, {}, { leader: 0n, raftIndex: 5n, raftAppliedIndex: 5n })).toEqual([
     "member_cut_off",
   ]);
-  expect(checkClusterWith({}, {}, { raftAppliedIndex: 5 })).toEqual(["member_stuck"]);
+  expect(checkClusterWith({}, {}, { raftAppliedIndex: 5n })).toEqual(["member_stuck"]);
   expect(checkClusterWith({ leader: 0n }, { leader: 0n }, { leader: 0n })).toEqual(["no_quorum"]);
 });
 
@@ -107,8 +116,8 @@ test("doctor reports a database at 70 percent of its quota, and a NOSPACE alarm 
     endpoints: [endpoint(["memberID:7 alarm:NOSPACE "])],
   });
   expect(findings.find(({ code }) => code === "alarm_nospace")?.fix).toContain("`quorate ctl compaction 42`");
-  expect(checkClusterWith({ dbSize: 699 })).toEqual([]);
-  expect(checkClusterWith({ dbSize: 700 })).toEqual(["quota_near"]);
+  expect(checkClusterWith({ dbSize: 699n })).toEqual([]);
+  expect(checkClusterWith({ dbSize: 700n })).toEqual(["quota_near"]);
   expect(
     checkClusterWith({ errors: ["memberID:1 alarm:NOSPACE "] }, { errors: ["memberID:1 alarm:NOSPACE "] }),
   ).toEqual(["alarm_nospace"]);
@@ -147,7 +156,7 @@ test("doctor reports a missing member list, missing metrics and a closed peer po
 
 test("the quorum is not stated if the members are unknown", () => {
   const one = endpoint([]);
-  const endpoints = [{ ...one, serves: false, status: newStatusResponse({ ...one.status, leader: 0n }) }];
+  const endpoints = [{ ...one, serves: false, status: { ...one.status, leader: 0n } }];
   const { findings } = assessRunningCluster({ endpoints, members: [], now: NOW, isAutoTls: false });
   expect(findings[0]?.what).toBe("the cluster has no quorum: http://a:2379 has no leader");
 });
@@ -161,7 +170,7 @@ test.for([
   "with two of three members %s and the leader %s, doctor advises a recovery: %s",
   ([type, leader, isNamed]) => {
     const members = ["a", "b", "c"].map((name, at) =>
-      newMember({ id: BigInt(7 + at), name, clientUrls: [`http://${name}:2379`] }),
+      create(MemberSchema, { ID: BigInt(7 + at), name, clientURLs: [`http://${name}:2379`] }),
     );
     const first = endpoint([]);
     const others = ["b", "c"].map((name) => ({
@@ -171,10 +180,7 @@ test.for([
       status: undefined,
       serves: false,
     }));
-    const endpoints = [
-      { ...first, serves: leader !== 0n, status: newStatusResponse({ ...first.status, leader }) },
-      ...others,
-    ];
+    const endpoints = [{ ...first, serves: leader !== 0n, status: { ...first.status, leader } }, ...others];
     const { findings } = assessRunningCluster({ endpoints, members, now: NOW, isAutoTls: false });
     expect(findings.some(({ fix }) => fix.includes("recover the cluster"))).toBe(isNamed);
   },

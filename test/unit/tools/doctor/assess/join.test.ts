@@ -1,14 +1,15 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { assessJoinProgress } from "#tools/doctor/assess/health.ts";
-import { newMember } from "#wire/proto/gen/rpc.ts";
+import { MemberSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 const peerUrls = ["http://d:2380"];
 const MEMBERS = {
   absent: [],
-  unstarted: [newMember({ peerUrls, isLearner: true })],
-  learning: [newMember({ peerUrls, isLearner: true, name: "d" })],
-  voting: [newMember({ peerUrls, name: "d" })],
+  unstarted: [create(MemberSchema, { peerURLs: peerUrls, isLearner: true })],
+  learning: [create(MemberSchema, { peerURLs: peerUrls, isLearner: true, name: "d" })],
+  voting: [create(MemberSchema, { peerURLs: peerUrls, name: "d" })],
 };
 
 test.each<[JoinRecord["step"] | "unreadable" | undefined, keyof typeof MEMBERS, string]>([

@@ -1,6 +1,7 @@
 /** Applies the same operations to a keyspace and to its model. */
 
 import assert from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { checkTxn } from "#etcd/state/mvcc/txn-check.ts";
@@ -8,19 +9,21 @@ import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { encodeKeyValue, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { DeleteRangeResultSchema, PutResultSchema, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
 import {
   type CompactionResponse,
+  CompactionResponseSchema,
   type DeleteRangeRequest,
-  encodeCompactionResponse,
-  encodeDeleteRangeResponse,
-  encodePutResponse,
-  encodeRangeResponse,
-  encodeTxnResponse,
+  DeleteRangeResponseSchema,
   type PutRequest,
+  PutResponseSchema,
   type RangeRequest,
+  RangeResponseSchema,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+  TxnResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { joinPieces } from "#wire/proto/pieces.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./arbitrary.ts";
@@ -78,13 +81,14 @@ function captureOutcome(run: () => Uint8Array): string {
 
 function unwrap(outcome: ReturnType<Model["txn"]>): Uint8Array {
   if ("error" in outcome) throw outcome.error;
-  return encodeTxnResponse(outcome.response);
+  return encodeMessage(TxnResponseSchema, outcome.response);
 }
 
 const storedLine = (main: number, sub: number, isTombstone: boolean, value: Uint8Array): string =>
   `${main}/${sub}${isTombstone ? "t" : ""} ${decodeLatin1(value)}`;
 
-const encodeCompaction = (response: CompactionResponse): Uint8Array => encodeCompactionResponse(response);
+const encodeCompaction = (response: CompactionResponse): Uint8Array =>
+  encodeMessage(CompactionResponseSchema, response);
 
 export class KeySpacePair {
   readonly backend = new MemoryBackend();
@@ -100,14 +104,14 @@ export class KeySpacePair {
     switch (step.type) {
       case "put":
         same(
-          () => encodePutResponse(keySpace.put(step.request)),
-          () => encodePutResponse(model.put(step.request)),
+          () => encodeMessage(PutResultSchema, keySpace.put(step.request)),
+          () => encodeMessage(PutResponseSchema, model.put(step.request)),
         );
         break;
       case "deleteRange":
         same(
-          () => encodeDeleteRangeResponse(keySpace.deleteRange(step.request)),
-          () => encodeDeleteRangeResponse(model.deleteRange(step.request)),
+          () => encodeMessage(DeleteRangeResultSchema, keySpace.deleteRange(step.request)),
+          () => encodeMessage(DeleteRangeResponseSchema, model.deleteRange(step.request)),
         );
         break;
       case "deleteKeys":
@@ -125,8 +129,8 @@ export class KeySpacePair {
         break;
       case "range":
         same(
-          () => encodeRangeResponse(keySpace.range(step.request)),
-          () => encodeRangeResponse(model.range(step.request)),
+          () => encodeMessage(RangeResultSchema, keySpace.range(step.request)),
+          () => encodeMessage(RangeResponseSchema, model.range(step.request)),
         );
         break;
       case "compact":
@@ -169,7 +173,7 @@ export class KeySpacePair {
 
   listModelledAfterCompaction(): readonly string[] {
     return this.model.kept(this.model.compactRevision).map(({ main, sub, key, kv }) => {
-      const value = encodeKeyValue(kv ?? newKeyValue({ key: encodeLatin1(key) }));
+      const value = encodeMessage(KeyValueSchema, kv ?? create(KeyValueSchema, { key: encodeLatin1(key) }));
       return storedLine(main, sub, kv === undefined, value);
     });
   }
@@ -183,7 +187,7 @@ export class KeySpacePair {
     }
     const { keySpace, model } = this;
     // A member without a waiting client reads nothing for the response.
-    const seen = (outcome: ReturnType<Model["txn"]>): ReturnType<Model["txn"]> =>
+    const seen = <R extends object>(outcome: { response: R } | { error: unknown }): typeof outcome =>
       isServing || "error" in outcome ? outcome : { response: { ...outcome.response, responses: [] } };
     const ours = captureOutcome(() => {
       const outcome = seen(keySpace.txn(request, isServing));

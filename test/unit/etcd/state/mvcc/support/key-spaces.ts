@@ -1,9 +1,10 @@
 /** Keyspaces for tests of sizes and limits. */
 
+import { create } from "@bufbuild/protobuf";
 import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
+import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { PlainLeases } from "./leases.ts";
 
 /** These keys sort by their number. */
@@ -14,6 +15,6 @@ export function createFilledKeySpace(keys: number, valueBytes = 0): KeySpace {
   const space = runToEnd(KeySpace.openInSteps(new MemoryBackend(), new PlainLeases(new Set())));
   const value = new Uint8Array(valueBytes);
   for (let number = 0; number < keys; number += 1)
-    space.put(newPutRequest({ key: Buffer.from(formatNumberedKey(number)), value }));
+    space.put(create(PutRequestSchema, { key: Buffer.from(formatNumberedKey(number)), value }));
   return space;
 }

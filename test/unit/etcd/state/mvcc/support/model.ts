@@ -3,24 +3,30 @@
  * that list for every read.
  */
 
+import { create } from "@bufbuild/protobuf";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { KeyValue } from "#wire/proto/gen/kv.ts";
+import { toNumber } from "#wire/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import {
   type CompactionResponse,
+  CompactionResponseSchema,
   type Compare,
   type DeleteRangeRequest,
   type DeleteRangeResponse,
-  newResponseHeader,
-  newResponseOp,
+  DeleteRangeResponseSchema,
   type PutRequest,
   type PutResponse,
+  PutResponseSchema,
   type RangeRequest,
   type RangeResponse,
+  RangeResponseSchema,
   type RequestOp,
   type ResponseOp,
+  ResponseOpSchema,
   type TxnRequest,
   type TxnResponse,
-} from "#wire/proto/gen/rpc.ts";
+  TxnResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 export interface ModelChange {
@@ -76,11 +82,12 @@ export class Model {
   range(request: RangeRequest): RangeResponse {
     this.checkRange(request);
     const visible = this.#visible();
-    const revision = request.revision <= 0 ? visible : request.revision;
+    const revision = request.revision <= 0 ? visible : toNumber(request.revision);
     let kvs = this.all(revision, decodeLatin1(request.key), decodeLatin1(request.rangeEnd));
-    const header = newResponseHeader({ revision: visible });
-    const count = kvs.length;
-    if (request.countOnly) return { header, kvs: [], more: false, count };
+    const header = { revision: BigInt(visible) };
+    const count = BigInt(kvs.length);
+    const limit = toNumber(request.limit);
+    if (request.countOnly) return create(RangeResponseSchema, { header, count });
     const filters = [
       request.minModRevision,
       request.maxModRevision,
@@ -88,26 +95,26 @@ export class Model {
       request.maxCreateRevision,
     ];
     // etcd sorts only what it fetched.
-    if (request.sortOrder === 0 && filters.every((filter) => filter === 0) && request.limit > 0)
-      kvs = kvs.slice(0, request.limit + 1);
-    if (request.minModRevision !== 0) kvs = kvs.filter((kv) => kv.modRevision >= request.minModRevision);
-    if (request.maxModRevision !== 0) kvs = kvs.filter((kv) => kv.modRevision <= request.maxModRevision);
-    if (request.minCreateRevision !== 0)
+    if (request.sortOrder === 0 && filters.every((filter) => filter === 0n) && limit > 0)
+      kvs = kvs.slice(0, limit + 1);
+    if (request.minModRevision !== 0n) kvs = kvs.filter((kv) => kv.modRevision >= request.minModRevision);
+    if (request.maxModRevision !== 0n) kvs = kvs.filter((kv) => kv.modRevision <= request.maxModRevision);
+    if (request.minCreateRevision !== 0n)
       kvs = kvs.filter((kv) => kv.createRevision >= request.minCreateRevision);
-    if (request.maxCreateRevision !== 0)
+    if (request.maxCreateRevision !== 0n)
       kvs = kvs.filter((kv) => kv.createRevision <= request.maxCreateRevision);
     const order = request.sortOrder === 0 && request.sortTarget !== 0 ? 1 : request.sortOrder;
     if (order === 1 || order === 2) kvs = sortKvs(kvs, request.sortTarget, order === 1);
-    const more = request.limit > 0 && kvs.length > request.limit;
-    if (more) kvs = kvs.slice(0, request.limit);
+    const more = limit > 0 && kvs.length > limit;
+    if (more) kvs = kvs.slice(0, limit);
     if (request.keysOnly) kvs = kvs.map((kv) => ({ ...kv, value: EMPTY }));
-    return { header, kvs, more, count };
+    return create(RangeResponseSchema, { header, kvs, more, count });
   }
 
   checkRange(request: RangeRequest): void {
     if (request.sortTarget < 0 || request.sortTarget > 4) throw RPC_ERRORS.invalidSortOption;
     if (request.revision > this.#visible()) throw RPC_ERRORS.futureRevision;
-    const revision = request.revision <= 0 ? this.#visible() : request.revision;
+    const revision = request.revision <= 0 ? this.#visible() : toNumber(request.revision);
     if (revision < this.compactRevision) throw RPC_ERRORS.compacted;
   }
 
@@ -143,42 +150,44 @@ export class Model {
   txn(request: TxnRequest, isServing: boolean): { response: TxnResponse } | { error: unknown } {
     const chosen = new Map<TxnRequest, boolean>();
     this.#choose(request, chosen);
-    const path: { readonly op: RequestOp; readonly isOutermost: boolean }[] = [];
+    const path: { readonly op: RequestOp["request"]; readonly isOutermost: boolean }[] = [];
     const gather = (ops: readonly RequestOp[], isOutermost: boolean): void => {
-      for (const op of ops)
-        if (op.requestTxn === undefined) path.push({ op, isOutermost });
-        else gather(getChosenOps(op.requestTxn, chosen), false);
+      for (const { request: op } of ops)
+        if (op.case !== "requestTxn") path.push({ op, isOutermost });
+        else gather(getChosenOps(op.value, chosen), false);
     };
     gather(getChosenOps(request, chosen), true);
-    for (const { requestPut } of path.map(({ op }) => op)) {
-      if (requestPut === undefined) continue;
-      this.#checkIgnored(requestPut);
-      if (requestPut.lease !== 0n && !this.leases.has(requestPut.lease)) throw RPC_ERRORS.leaseNotFound;
+    for (const { op } of path) {
+      if (op.case !== "requestPut") continue;
+      this.#checkIgnored(op.value);
+      if (op.value.lease !== 0n && !this.leases.has(op.value.lease)) throw RPC_ERRORS.leaseNotFound;
     }
     for (const { op, isOutermost } of path)
-      if (op.requestRange !== undefined && !isOutermost) this.#checkRangeOp(op.requestRange);
+      if (op.case === "requestRange" && !isOutermost) this.#checkRangeOp(op.value);
     let error: unknown;
     let isSkipping = !isServing;
     if (isServing)
       try {
         for (const { op, isOutermost } of path)
-          if (op.requestRange !== undefined && isOutermost) this.#checkRangeOp(op.requestRange);
+          if (op.case === "requestRange" && isOutermost) this.#checkRangeOp(op.value);
       } catch (thrown) {
         error = thrown;
         isSkipping = true;
       }
     const responses = this.#do(request, chosen, isSkipping);
-    const header = newResponseHeader({ revision: this.#visible() });
+    const header = { revision: BigInt(this.#visible()) };
     this.#end();
     if (error !== undefined) return { error };
-    return { response: { header, succeeded: chosen.get(request) === true, responses } };
+    return {
+      response: create(TxnResponseSchema, { header, succeeded: chosen.get(request) === true, responses }),
+    };
   }
 
   compact(revision: number): CompactionResponse {
     if (revision <= this.compactRevision) throw RPC_ERRORS.compacted;
     if (revision > this.revision) throw RPC_ERRORS.futureRevision;
     this.compactRevision = revision;
-    return { header: newResponseHeader({ revision: this.revision }) };
+    return create(CompactionResponseSchema, { header: { revision: BigInt(this.revision) } });
   }
 
   #visible(): number {
@@ -204,23 +213,33 @@ export class Model {
   #put(request: PutRequest): PutResponse {
     const key = decodeLatin1(request.key);
     const before = this.newest(key, this.#visible())?.kv;
-    const main = this.revision + 1;
-    this.#change(key, {
-      key: request.key,
-      createRevision: before?.createRevision ?? main,
-      modRevision: main,
-      version: (before?.version ?? 0) + 1,
-      value: request.ignoreValue ? (before?.value ?? EMPTY) : request.value,
-      lease: request.ignoreLease ? (before?.lease ?? 0n) : request.lease,
+    const main = BigInt(this.revision + 1);
+    this.#change(
+      key,
+      create(KeyValueSchema, {
+        key: request.key,
+        createRevision: before?.createRevision ?? main,
+        modRevision: main,
+        version: (before?.version ?? 0n) + 1n,
+        value: request.ignoreValue ? (before?.value ?? EMPTY) : request.value,
+        lease: request.ignoreLease ? (before?.lease ?? 0n) : request.lease,
+      }),
+    );
+    return create(PutResponseSchema, {
+      header: { revision: main },
+      prevKv: request.prevKv ? before : undefined,
     });
-    return { header: newResponseHeader({ revision: main }), prevKv: request.prevKv ? before : undefined };
   }
 
   #deleteRange(request: DeleteRangeRequest): DeleteRangeResponse {
     const kvs = this.all(this.#visible(), decodeLatin1(request.key), decodeLatin1(request.rangeEnd));
     for (const { key } of kvs) this.#change(decodeLatin1(key), undefined);
-    const header = newResponseHeader({ revision: this.#visible() });
-    return { header, deleted: kvs.length, prevKvs: request.prevKv ? kvs : [] };
+    const header = { revision: BigInt(this.#visible()) };
+    return create(DeleteRangeResponseSchema, {
+      header,
+      deleted: BigInt(kvs.length),
+      prevKvs: request.prevKv ? kvs : [],
+    });
   }
 
   #choose(request: TxnRequest, chosen: Map<TxnRequest, boolean>): void {
@@ -228,28 +247,34 @@ export class Model {
       request,
       request.compare.every((compare) => this.#holds(compare)),
     );
-    for (const { requestTxn } of getChosenOps(request, chosen))
-      if (requestTxn !== undefined) this.#choose(requestTxn, chosen);
+    for (const { request: op } of getChosenOps(request, chosen))
+      if (op.case === "requestTxn") this.#choose(op.value, chosen);
   }
 
   #holds(compare: Compare): boolean {
     const kvs = this.all(this.revision, decodeLatin1(compare.key), decodeLatin1(compare.rangeEnd));
     if (kvs.length > 0) return kvs.every((kv) => isMet(compare, kv));
-    const missing = { key: EMPTY, createRevision: 0, modRevision: 0, version: 0, value: EMPTY, lease: 0n };
-    return compare.target !== 3 && isMet(compare, missing);
+    return compare.target !== 3 && isMet(compare, create(KeyValueSchema));
   }
 
   #do(request: TxnRequest, chosen: Map<TxnRequest, boolean>, isSkipping: boolean): ResponseOp[] {
-    return getChosenOps(request, chosen).map((op) => {
-      if (op.requestRange !== undefined)
-        return isSkipping ? newResponseOp() : newResponseOp({ responseRange: this.range(op.requestRange) });
-      if (op.requestPut !== undefined) return newResponseOp({ responsePut: this.#put(op.requestPut) });
-      if (op.requestDeleteRange !== undefined)
-        return newResponseOp({ responseDeleteRange: this.#deleteRange(op.requestDeleteRange) });
-      if (op.requestTxn === undefined) return newResponseOp();
-      const responses = this.#do(op.requestTxn, chosen, false);
-      const succeeded = chosen.get(op.requestTxn) === true;
-      return newResponseOp({ responseTxn: { header: newResponseHeader(), succeeded, responses } });
+    return getChosenOps(request, chosen).map(({ request: op }) => {
+      if (op.case === "requestRange")
+        return isSkipping
+          ? create(ResponseOpSchema)
+          : create(ResponseOpSchema, { response: { case: "responseRange", value: this.range(op.value) } });
+      if (op.case === "requestPut")
+        return create(ResponseOpSchema, { response: { case: "responsePut", value: this.#put(op.value) } });
+      if (op.case === "requestDeleteRange")
+        return create(ResponseOpSchema, {
+          response: { case: "responseDeleteRange", value: this.#deleteRange(op.value) },
+        });
+      if (op.case !== "requestTxn") return create(ResponseOpSchema);
+      const responses = this.#do(op.value, chosen, false);
+      const succeeded = chosen.get(op.value) === true;
+      return create(ResponseOpSchema, {
+        response: { case: "responseTxn", value: { header: {}, succeeded, responses } },
+      });
     });
   }
 }
@@ -274,12 +299,13 @@ function sortKvs(kvs: readonly KeyValue[], target: number, isAscending: boolean)
 }
 
 function isMet(compare: Compare, kv: KeyValue): boolean {
-  const pairs: readonly (readonly [number | bigint | string, number | bigint | string])[] = [
-    [kv.version, compare.version ?? 0],
-    [kv.createRevision, compare.createRevision ?? 0],
-    [kv.modRevision, compare.modRevision ?? 0],
-    [decodeLatin1(kv.value), decodeLatin1(compare.value ?? EMPTY)],
-    [kv.lease, compare.lease ?? 0n],
+  const { targetUnion: operand } = compare;
+  const pairs: readonly (readonly [bigint | string, bigint | string])[] = [
+    [kv.version, operand.case === "version" ? operand.value : 0n],
+    [kv.createRevision, operand.case === "createRevision" ? operand.value : 0n],
+    [kv.modRevision, operand.case === "modRevision" ? operand.value : 0n],
+    [decodeLatin1(kv.value), operand.case === "value" ? decodeLatin1(operand.value) : ""],
+    [kv.lease, operand.case === "lease" ? operand.value : 0n],
   ];
   const [has, wants] = pairs[compare.target] ?? [0, 0];
   return [has === wants, has > wants, has < wants, has !== wants][compare.result] ?? true;

@@ -1,47 +1,66 @@
 /** Short builders for v3 requests. Keys and values are latin1 strings. */
+import {
+  create,
+  type DescMessage,
+  type Message,
+  type MessageInitShape,
+  type UnknownEnum,
+} from "@bufbuild/protobuf";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
+  CompareSchema,
   type DeleteRangeRequest,
-  newCompare,
-  newDeleteRangeRequest,
-  newPutRequest,
-  newRangeRequest,
-  newRequestOp,
-  newTxnRequest,
+  DeleteRangeRequestSchema,
   type PutRequest,
+  PutRequestSchema,
   type RangeRequest,
+  RangeRequestSchema,
   type RequestOp,
+  RequestOpSchema,
   type TxnRequest,
-} from "#wire/proto/gen/rpc.ts";
+  TxnRequestSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 
-export const buildRange = (key: string, rangeEnd = "", more: Partial<RangeRequest> = {}): RangeRequest =>
-  newRangeRequest({ ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
+/** Any of a message's fields. */
+export type Fields<S extends DescMessage> = Exclude<MessageInitShape<S>, Message>;
 
-export const buildPut = (key: string, value = "", more: Partial<PutRequest> = {}): PutRequest =>
-  newPutRequest({ ...more, key: encodeLatin1(key), value: encodeLatin1(value) });
+/** Lets any number stand for an enum value, as on the wire. */
+export const unknownEnum = (value: number): UnknownEnum => value as UnknownEnum;
+
+export const buildRange = (
+  key: string,
+  rangeEnd = "",
+  more: Fields<typeof RangeRequestSchema> = {},
+): RangeRequest =>
+  create(RangeRequestSchema, { ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
+
+export const buildPut = (key: string, value = "", more: Fields<typeof PutRequestSchema> = {}): PutRequest =>
+  create(PutRequestSchema, { ...more, key: encodeLatin1(key), value: encodeLatin1(value) });
 
 export const buildDelete = (
   key: string,
   rangeEnd = "",
-  more: Partial<DeleteRangeRequest> = {},
+  more: Fields<typeof DeleteRangeRequestSchema> = {},
 ): DeleteRangeRequest =>
-  newDeleteRangeRequest({ ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
+  create(DeleteRangeRequestSchema, { ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
 
-export const buildCompare = (key: string, more: Partial<Compare>, rangeEnd = ""): Compare =>
-  newCompare({ ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
+export const buildCompare = (key: string, more: Fields<typeof CompareSchema>, rangeEnd = ""): Compare =>
+  create(CompareSchema, { ...more, key: encodeLatin1(key), rangeEnd: encodeLatin1(rangeEnd) });
 
 export const rangeOp = (...args: Parameters<typeof buildRange>): RequestOp =>
-  newRequestOp({ requestRange: buildRange(...args) });
+  create(RequestOpSchema, { request: { case: "requestRange", value: buildRange(...args) } });
 export const putOp = (...args: Parameters<typeof buildPut>): RequestOp =>
-  newRequestOp({ requestPut: buildPut(...args) });
+  create(RequestOpSchema, { request: { case: "requestPut", value: buildPut(...args) } });
 export const deleteOp = (...args: Parameters<typeof buildDelete>): RequestOp =>
-  newRequestOp({ requestDeleteRange: buildDelete(...args) });
-export const txnOp = (requestTxn: TxnRequest): RequestOp => newRequestOp({ requestTxn });
+  create(RequestOpSchema, { request: { case: "requestDeleteRange", value: buildDelete(...args) } });
+export const txnOp = (requestTxn: TxnRequest): RequestOp =>
+  create(RequestOpSchema, { request: { case: "requestTxn", value: requestTxn } });
 
 /** By default the transaction has no conditions, so `success` runs. */
 export const buildTxn = (
   success: readonly RequestOp[],
   compare: readonly Compare[] = [],
   failure: readonly RequestOp[] = [],
-): TxnRequest => newTxnRequest({ compare, success, failure });
+): TxnRequest =>
+  create(TxnRequestSchema, { compare: [...compare], success: [...success], failure: [...failure] });

@@ -1,6 +1,7 @@
 /** A keyspace with watches, and a model of its history that predicts the events of each watch. */
 
 import assert from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { KeySpace } from "#etcd/state/mvcc/key-space.ts";
 import { checkTxn } from "#etcd/state/mvcc/txn-check.ts";
@@ -9,8 +10,8 @@ import { type Watch, WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { newKeyValue } from "#wire/proto/gen/kv.ts";
-import type { DeleteRangeRequest, PutRequest, TxnRequest } from "#wire/proto/gen/rpc.ts";
+import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import type { DeleteRangeRequest, PutRequest, TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
@@ -216,10 +217,10 @@ export class WatchPair {
       )
       .filter(({ kv }) => (kv === undefined ? !options.noDelete : !options.noPut))
       .map(({ key, kv }) => {
-        const isCreate = kv?.createRevision === main;
+        const isCreate = kv?.createRevision === BigInt(main);
         const before = options.prevKv && !isCreate ? model.newest(key, main - 1)?.kv : undefined;
         const type = kv === undefined ? "delete" : "put";
-        const now = kv ?? newKeyValue({ key: encodeLatin1(key), modRevision: main });
+        const now = kv ?? create(KeyValueSchema, { key: encodeLatin1(key), modRevision: BigInt(main) });
         return {
           line: formatEventLine(type, now, before),
           withoutPrevious: formatEventLine(type, now, undefined),

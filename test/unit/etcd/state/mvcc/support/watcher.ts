@@ -2,9 +2,9 @@
 
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { Event, KeyValue } from "#wire/proto/gen/kv.ts";
-import { decodeWatchResponse } from "#wire/proto/gen/rpc.ts";
-import { decoded } from "#wire/proto/wire.ts";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import type { Event, KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 export interface ReceivedBatch {
   readonly watch: Watch;
@@ -20,10 +20,9 @@ export function formatEventLine(type: "put" | "delete", kv: KeyValue, prevKv: Ke
   return `${type} ${decodeLatin1(kv.key)}${text}${before}`;
 }
 
-function formatEvent(event: Event): string {
-  const kv = decoded(event.kv);
+function formatEvent({ type, kv, prevKv }: Event): string {
   if (kv === undefined) throw new Error("an event is about nothing");
-  return formatEventLine(event.type === 0 ? "put" : "delete", kv, decoded(event.prevKv));
+  return formatEventLine(type === 0 ? "put" : "delete", kv, prevKv);
 }
 
 export class Watcher implements WatchReceiver {
@@ -36,7 +35,7 @@ export class Watcher implements WatchReceiver {
   onEvents(watch: Watch, batch: WatchBatch): void {
     if (!this.isReady) throw new Error("got events although it is not ready");
     this.onBatch?.(watch, batch);
-    const { events } = decodeWatchResponse(batch.fields);
+    const { events } = decodeMessage(WatchResponseSchema, batch.fields);
     this.received.push({ watch, revision: batch.revision, lines: events.map(formatEvent) });
   }
 

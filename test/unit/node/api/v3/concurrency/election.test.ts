@@ -2,9 +2,10 @@
 
 import { expect, test } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { decodeLeaderResponse, encodeLeaderRequest, type LeaderKey } from "#wire/proto/gen/election.ts";
-import { newDeleteRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { type LeaderKey, LeaderRequestSchema, LeaderResponseSchema } from "#wire/proto/gen/election_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import {
   callUnary,
   describeRejection,
@@ -20,7 +21,7 @@ const name = bytes("e");
 
 async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
   const opened = openApi();
-  for (const id of ids) await callUnary(opened.api, GRANT, { id, ttl: 100 });
+  for (const id of ids) await callUnary(opened.api, GRANT, { ID: id, TTL: 100n });
   return opened;
 }
 
@@ -33,7 +34,7 @@ async function campaign({ api }: Opened, lease: bigint, value: string, call?: Te
 /** Returns the leader as `KEY=VALUE`. */
 async function readLeader({ api }: Opened): Promise<string> {
   const { kv } = await callUnary(api, LEADER, { name });
-  if (kv === undefined || "encoded" in kv) throw new Error("no leader");
+  if (kv === undefined) throw new Error("no leader");
   return `${text(kv.key)}=${text(kv.value)}`;
 }
 
@@ -42,20 +43,20 @@ test("an election's leader can proclaim and resign, and the next candidate then 
   const { api } = opened;
   expect(await describeRejection(callUnary(api, LEADER, { name }))).toBe("2 election: no leader");
   const first = await campaign(opened, 10n, "1");
-  expect(first).toEqual({ name, key: bytes("e/a"), rev: 2, lease: 10n });
+  expect(first).toMatchObject({ name, key: bytes("e/a"), rev: 2n, lease: 10n });
   const second = campaign(opened, 11n, "2");
   await waitTurns(10);
   expect(await readLeader(opened)).toBe("e/a=1");
   await callUnary(api, PROCLAIM, { leader: first, value: bytes("1b") });
   expect(await readLeader(opened)).toBe("e/a=1b");
   await callUnary(api, RESIGN, { leader: first });
-  expect((await second).rev).toBe(3);
+  expect((await second).rev).toBe(3n);
   expect(await readLeader(opened)).toBe("e/b=2");
   expect(await describeRejection(callUnary(api, PROCLAIM, { leader: first, value: bytes("x") }))).toBe(
     "2 election: not leader",
   );
   // Resigning a second time changes nothing.
-  expect((await callUnary(api, RESIGN, { leader: first })).header?.revision).toBe(5);
+  expect((await callUnary(api, RESIGN, { leader: first })).header?.revision).toBe(5n);
 });
 
 test("a second campaign with the same lease proclaims the new value", async () => {
@@ -68,7 +69,7 @@ test("a second campaign with the same lease proclaims the new value", async () =
 test("a candidate that cancels its campaign is removed from the election", async () => {
   const opened = await openLeases(10n, 11n);
   await campaign(opened, 10n, "1");
-  const call = new TestCall(CAMPAIGN.path);
+  const call = new TestCall(getMethodPath(CAMPAIGN));
   const waiting = describeRejection(campaign(opened, 11n, "2", call));
   await expect.poll(() => opened.node.watches.watchCount).toBe(1);
   call.cancel();
@@ -80,8 +81,8 @@ test("Proclaim and Resign require a leader key, and Proclaim requires an existin
   const opened = await openLeases(10n);
   const { api } = opened;
   const missing = '2 "leader" field must be provided';
-  expect(await describeRejection(callUnary(api, PROCLAIM, { leader: undefined, value: name }))).toBe(missing);
-  expect(await describeRejection(callUnary(api, RESIGN, { leader: undefined }))).toBe(missing);
+  expect(await describeRejection(callUnary(api, PROCLAIM, { value: name }))).toBe(missing);
+  expect(await describeRejection(callUnary(api, RESIGN, {}))).toBe(missing);
   const leader = { ...(await campaign(opened, 10n, "1")), lease: 77n };
   expect(await describeRejection(callUnary(api, PROCLAIM, { leader, value: name }))).toBe(
     "2 etcdserver: requested lease not found",
@@ -90,8 +91,8 @@ test("Proclaim and Resign require a leader key, and Proclaim requires an existin
 
 const takeResponses = (stream: TestStream): readonly string[] =>
   stream.written.splice(0).map((response) => {
-    const { header, kv } = decodeLeaderResponse(response);
-    if (kv === undefined || "encoded" in kv) throw new Error("no leader");
+    const { header, kv } = decodeMessage(LeaderResponseSchema, response);
+    if (kv === undefined) throw new Error("no leader");
     return `${text(kv.key)}=${text(kv.value)}@${header?.revision}`;
   });
 
@@ -107,7 +108,7 @@ async function settle({ node }: Opened): Promise<void> {
 test("an observer gets the leader at once, and then every change", async () => {
   const opened = await openLeases(10n, 11n);
   const { api, node } = opened;
-  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  const stream = openServerStream(api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }));
   await settle(opened);
   expect(takeResponses(stream)).toEqual([]);
   const first = await campaign(opened, 10n, "1");
@@ -121,7 +122,7 @@ test("an observer gets the leader at once, and then every change", async () => {
   await second;
   await settle(opened);
   expect(takeResponses(stream)).toEqual(["e/a=1b@3", "e/b=2@5"]);
-  const late = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  const late = openServerStream(api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }));
   await settle(opened);
   expect(takeResponses(late)).toEqual(["e/b=2@5"]);
   stream.call.cancel();
@@ -132,7 +133,7 @@ test("an observer gets the leader at once, and then every change", async () => {
 
 test("an election observer does not leak listeners as leaders change", async () => {
   const opened = await openLeases(10n);
-  const stream = openServerStream(opened.api, OBSERVE, encodeLeaderRequest({ name }));
+  const stream = openServerStream(opened.api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }));
   const counts: number[] = [];
   for (const value of ["1", "2", "3"]) {
     const leader = await campaign(opened, 10n, value);
@@ -149,7 +150,7 @@ test("a slow observer gets its updates later", async () => {
   const opened = await openLeases(10n);
   const { api } = opened;
   const leader = await campaign(opened, 10n, "1");
-  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }));
+  const stream = openServerStream(api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }));
   stream.room = 1;
   for (const value of ["2", "3"]) await callUnary(api, PROCLAIM, { leader, value: bytes(value) });
   await settle(opened);
@@ -164,7 +165,7 @@ test("an election observer that requires a Raft leader ends without one, and lea
   const { api, node } = opened;
   await campaign(opened, 10n, "1");
   const call = new TestCall(OBSERVE, { hasleader: "true" });
-  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }), call);
+  const stream = openServerStream(api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }), call);
   await settle(opened);
   expect(node.watches.watchCount).toBe(1);
   node.leader = 0n;
@@ -177,9 +178,9 @@ test("an observer without permission gets an empty stream, as from etcd", async 
   const { api } = opened;
   await enableAuth(api);
   const alice = await logIn(api, "alice", "a");
-  const stream = openServerStream(api, OBSERVE, encodeLeaderRequest({ name }), alice());
+  const stream = openServerStream(api, OBSERVE, encodeMessage(LeaderRequestSchema, { name }), alice());
   await expect.poll(() => stream.status).toBe("ok");
   expect(stream.written).toEqual([]);
-  const deletion = newDeleteRangeRequest({ key: bytes("a") });
-  expect((await callUnary(api, DELETE, deletion, alice())).deleted).toBe(0);
+  const deletion = { key: bytes("a") };
+  expect((await callUnary(api, DELETE, deletion, alice())).deleted).toBe(0n);
 });

@@ -2,15 +2,15 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { callUnary, describeRejection, TestCall, waitTurns } from "../support/calls.ts";
 import { GRANT, LOCK, PUT, REVOKE, UNLOCK } from "../support/methods.ts";
 import { bytes, enableAuth, getValue, logIn, type Opened, openApi, text } from "../support/open.ts";
 
 async function openLeases(...ids: readonly bigint[]): Promise<Opened> {
   const opened = openApi();
-  for (const id of ids) await callUnary(opened.api, GRANT, { id, ttl: 100 });
+  for (const id of ids) await callUnary(opened.api, GRANT, { ID: id, TTL: 100n });
   return opened;
 }
 
@@ -19,8 +19,8 @@ const name = bytes("l");
 test("a lock is granted to waiters in the order of their requests", async () => {
   const { api } = await openLeases(10n, 11n, 12n);
   const { key, header } = await callUnary(api, LOCK, { name, lease: 10n });
-  expect([text(key), header?.revision]).toEqual(["l/a", 2]);
-  expect((await callUnary(api, LOCK, { name, lease: 10n })).header?.revision).toBe(2);
+  expect([text(key), header?.revision]).toEqual(["l/a", 2n]);
+  expect((await callUnary(api, LOCK, { name, lease: 10n })).header?.revision).toBe(2n);
   const order: string[] = [];
   const wait = async (lease: bigint): Promise<void> => {
     const response = await callUnary(api, LOCK, { name, lease });
@@ -35,7 +35,7 @@ test("a lock is granted to waiters in the order of their requests", async () => 
   await second;
   await waitTurns(10);
   expect(order).toEqual(["l/b@5"]);
-  await callUnary(api, REVOKE, { id: 11n });
+  await callUnary(api, REVOKE, { ID: 11n });
   await third;
   expect(order).toEqual(["l/b@5", "l/c@6"]);
 });
@@ -43,7 +43,7 @@ test("a lock is granted to waiters in the order of their requests", async () => 
 test("a canceled Lock call removes its key and its watch", async () => {
   const { api, node } = await openLeases(10n, 11n);
   await callUnary(api, LOCK, { name, lease: 10n });
-  const call = new TestCall(LOCK.path);
+  const call = new TestCall(getMethodPath(LOCK));
   const waiting = callUnary(api, LOCK, { name, lease: 11n }, call);
   await waitTurns(10);
   expect(await getValue(api, "l/b")).toBe("");
@@ -66,7 +66,7 @@ test("Lock fails if the waiter's lease is revoked before its turn", async () => 
   const { key } = await callUnary(api, LOCK, { name, lease: 10n });
   const waiting = describeRejection(callUnary(api, LOCK, { name, lease: 11n }));
   await expect.poll(() => node.watches.watchCount).toBe(1);
-  await callUnary(api, REVOKE, { id: 11n });
+  await callUnary(api, REVOKE, { ID: 11n });
   await callUnary(api, UNLOCK, { key });
   expect(await waiting).toBe("2 mutex: session is expired");
 });
@@ -87,7 +87,7 @@ test("Lock runs with the caller's permissions and reports errors with code Unkno
   expect(await describeRejection(callUnary(api, UNLOCK, { key: bytes("") }))).toBe(
     "2 etcdserver: key is not provided",
   );
-  await callUnary(api, GRANT, { id: 7n, ttl: 100 });
+  await callUnary(api, GRANT, { ID: 7n, TTL: 100n });
   await enableAuth(api);
   expect(await describeRejection(callUnary(api, LOCK, { name, lease: 7n }))).toBe(
     "2 etcdserver: user name is empty",
@@ -101,7 +101,7 @@ test("Lock runs with the caller's permissions and reports errors with code Unkno
 
 test("Lock waits for every earlier key under its prefix, even one from a plain put", async () => {
   const { api } = await openLeases(10n);
-  await callUnary(api, PUT, newPutRequest({ key: bytes("l/other") }));
+  await callUnary(api, PUT, { key: bytes("l/other") });
   let isTaken = false;
   const waiting = callUnary(api, LOCK, { name, lease: 10n }).then(() => (isTaken = true));
   await waitTurns(10);

@@ -1,25 +1,24 @@
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
+import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway } from "#node/api/v3/gateway/gateway.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { bidiStream, type ServerCall, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  decodeRangeRequest,
-  decodeSnapshotRequest,
-  decodeWatchRequest,
-  encodeRangeResponse,
-  encodeSnapshotResponse,
-  encodeWatchResponse,
-  newRangeResponse,
-  newSnapshotResponse,
-  newWatchResponse,
+  RangeRequestSchema,
   type RangeResponse,
+  RangeResponseSchema,
+  SnapshotRequestSchema,
   type SnapshotResponse,
+  SnapshotResponseSchema,
   type WatchRequest,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { openApi } from "../support/open.ts";
 import { serveGateway } from "./support/serve.ts";
@@ -36,10 +35,14 @@ function holdRange(): {
 } {
   const called = Promise.withResolvers<ServerCall>();
   const answered = Promise.withResolvers<RangeResponse>();
-  const method = unary(decodeRangeRequest, encodeRangeResponse, (_request, call) => {
-    called.resolve(call);
-    return answered.promise;
-  });
+  const method = unary(
+    (bytes) => decodeMessage(RangeRequestSchema, bytes),
+    (message: RangeResponse) => encodeMessage(RangeResponseSchema, message),
+    (_request, call) => {
+      called.resolve(call);
+      return answered.promise;
+    },
+  );
   return { methods: new Map([[RANGE, method]]), called: called.promise, answer: answered.resolve };
 }
 
@@ -50,8 +53,8 @@ function holdWatch(): {
 } {
   const opened = Promise.withResolvers<ServerStream<WatchRequest, WatchResponse>>();
   const method = bidiStream(
-    decodeWatchRequest,
-    encodeWatchResponse,
+    (bytes) => decodeMessage(WatchRequestSchema, bytes),
+    (message: WatchResponse) => encodeMessage(WatchResponseSchema, message),
     (stream: ServerStream<WatchRequest, WatchResponse>) => opened.resolve(stream),
   );
   return { methods: new Map([[WATCH, method]]), opened: opened.promise };
@@ -109,7 +112,7 @@ test("the gateway answers 504 when a call's Grpc-Timeout expires", async () => {
   ]);
   expect(call.isCanceled).toBe(true);
   // This response comes after the deadline, and must be ignored.
-  answer(newRangeResponse());
+  answer(create(RangeResponseSchema));
   expect(counted.get(RANGE)?.handled).toEqual([Code.deadlineExceeded]);
 });
 
@@ -122,7 +125,7 @@ test("the gateway does not expire a deadline that exceeds the timer range", asyn
   // A timer whose delay overflows fires after 1 ms, so it would fire before this one.
   await new Promise((resolve) => setTimeout(resolve, 2));
   expect(call.isCanceled).toBe(false);
-  answer(newRangeResponse());
+  answer(create(RangeResponseSchema));
   expect((await outgoing).status).toBe(200);
 });
 
@@ -141,7 +144,7 @@ test("the gateway passes the client's headers to the handler as metadata", async
   expect([call.metadata("authorization"), call.metadata("client-api-version")]).toEqual(["t", "3.5"]);
   expect(call.metadata("hasleader")).toBeUndefined();
   expect(call.commonName).toBeUndefined();
-  answer(newRangeResponse({ count: 1 }));
+  answer(create(RangeResponseSchema, { count: 1n }));
   await outgoing;
 });
 
@@ -232,15 +235,16 @@ test("the gateway reads stream messages across chunk boundaries and answers each
   const two = new Promise<void>((resolve) => {
     stream.onMessage((given) => {
       got.push(given);
-      stream.write(newWatchResponse({ watchId: got.length }));
+      stream.write(create(WatchResponseSchema, { watchId: BigInt(got.length) }));
       if (got.length === 2) resolve();
     });
   });
   const incoming = await waitForResponse(outgoing);
   await two;
-  expect(
-    got.map(({ createRequest, cancelRequest }) => createRequest?.key.length ?? cancelRequest?.watchId),
-  ).toEqual([1, 5]);
+  expect(got.map(({ requestUnion }) => requestUnion)).toMatchObject([
+    { case: "createRequest", value: { key: { length: 1 } } },
+    { case: "cancelRequest", value: { watchId: 5n } },
+  ]);
   const ended = new Promise<void>((resolve) => stream.onEnd(resolve));
   outgoing.end('gress_request":{}}');
   await ended;
@@ -295,7 +299,7 @@ test("the gateway rejects a malformed first stream message, and treats a later o
   const incoming = await waitForResponse(outgoing);
   expect([incoming.statusCode, incoming.headers["content-type"]]).toEqual([400, "application/json"]);
   expect(await readText(incoming)).toBe(
-    '{"error":{"grpc_code":3,"http_code":400,"message":"json: cannot unmarshal number into Go value of type map[string]json.RawMessage","http_status":"Bad Request"}}',
+    '{"error":{"grpc_code":3,"http_code":400,"message":"invalid JSON: cannot decode message etcdserverpb.WatchCreateRequest from JSON: 5","http_status":"Bad Request"}}',
   );
   outgoing.destroy();
 
@@ -306,7 +310,7 @@ test("the gateway rejects a malformed first stream message, and treats a later o
   const stream = await later.opened;
   const got = nextMessage(stream);
   await new Promise<void>((resolve) => stream.onEnd(resolve));
-  expect((await got).progressRequest).toEqual({});
+  expect((await got).requestUnion.case).toBe("progressRequest");
   stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
   const answer = await waitForResponse(second);
   expect([answer.statusCode, await readText(answer)]).toEqual([503, NO_LEADER]);
@@ -318,7 +322,7 @@ test("the gateway sends a stream's error as the last line once the response has 
   const outgoing = post(port, "/v3/watch");
   outgoing.end("{}");
   const stream = await opened;
-  stream.write(newWatchResponse({ created: true }));
+  stream.write(create(WatchResponseSchema, { created: true }));
   stream.fail(new RpcError(Code.unavailable, "etcdserver: no leader"));
   const incoming = await waitForResponse(outgoing);
   expect(incoming.statusCode).toBe(200);
@@ -336,14 +340,14 @@ test("the gateway cancels a stream when its client disconnects", async () => {
   const lost = new Promise<RpcError>((resolve) => stream.call.onCancel(resolve));
   outgoing.destroy();
   expect(await lost).toMatchObject({ code: Code.canceled });
-  expect(stream.write(newWatchResponse())).toBe(true);
+  expect(stream.write(create(WatchResponseSchema))).toBe(true);
 });
 
 test("the gateway applies back-pressure to a slow reader", async () => {
   const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
   const method = serverStream(
-    decodeSnapshotRequest,
-    encodeSnapshotResponse,
+    (bytes) => decodeMessage(SnapshotRequestSchema, bytes),
+    (message: SnapshotResponse) => encodeMessage(SnapshotResponseSchema, message),
     (_request, stream: ServerStream<never, SnapshotResponse>) => opened.resolve(stream),
   );
   const { port } = await serveGateway({}, new Map([[SNAPSHOT, method]]));
@@ -352,7 +356,7 @@ test("the gateway applies back-pressure to a slow reader", async () => {
   const stream = await opened.promise;
   const blob = new Uint8Array(256 * 1024);
   let written = 0;
-  while (stream.write(newSnapshotResponse({ blob }))) written += 1;
+  while (stream.write(create(SnapshotResponseSchema, { blob }))) written += 1;
   expect(written).toBeLessThan(200);
   const drained = new Promise<void>((resolve) => stream.onDrain(resolve));
   const incoming = await waitForResponse(outgoing);

@@ -1,18 +1,18 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
 import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 import { bidiStream, type ServerCall, type ServerStream, serverStream } from "#wire/grpc/service.ts";
-import { newEvent, newKeyValue } from "#wire/proto/gen/kv.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { EventSchema, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import {
-  decodeSnapshotRequest,
-  decodeWatchRequest,
-  encodeSnapshotResponse,
-  encodeWatchResponse,
-  newSnapshotResponse,
-  newWatchResponse,
+  SnapshotRequestSchema,
   type SnapshotResponse,
+  SnapshotResponseSchema,
   type WatchRequest,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { type ServedGateway, serveGateway } from "./support/serve.ts";
 
 async function connect(
@@ -56,7 +56,11 @@ test.each([
   ["a cookie", { headers: { cookie: 'a=b; token="abc.12"' } }, ""],
 ])("a WebSocket client can send its auth token in %s", async (_where, options, protocol) => {
   const opened = Promise.withResolvers<ServerCall>();
-  const method = bidiStream(decodeWatchRequest, encodeWatchResponse, ({ call }) => opened.resolve(call));
+  const method = bidiStream(
+    (bytes) => decodeMessage(WatchRequestSchema, bytes),
+    (message: WatchResponse) => encodeMessage(WatchResponseSchema, message),
+    ({ call }) => opened.resolve(call),
+  );
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
   const { socket } = await connect(gateway, "/v3/watch", options);
   expect(socket.protocol).toBe(protocol);
@@ -66,8 +70,8 @@ test.each([
 test("a WebSocket client that disconnects cancels its call", async () => {
   const opened = Promise.withResolvers<ServerStream<WatchRequest, WatchResponse>>();
   const method = bidiStream(
-    decodeWatchRequest,
-    encodeWatchResponse,
+    (bytes) => decodeMessage(WatchRequestSchema, bytes),
+    (message: WatchResponse) => encodeMessage(WatchResponseSchema, message),
     (stream: ServerStream<WatchRequest, WatchResponse>) => opened.resolve(stream),
   );
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
@@ -88,8 +92,8 @@ test("the WebSocket gateway closes with 1009 on an oversized message", async () 
 test("the WebSocket gateway applies back-pressure to a slow reader", async () => {
   const opened = Promise.withResolvers<ServerStream<never, SnapshotResponse>>();
   const method = serverStream(
-    decodeSnapshotRequest,
-    encodeSnapshotResponse,
+    (bytes) => decodeMessage(SnapshotRequestSchema, bytes),
+    (message: SnapshotResponse) => encodeMessage(SnapshotResponseSchema, message),
     (_request, stream: ServerStream<never, SnapshotResponse>) => opened.resolve(stream),
   );
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Maintenance/Snapshot", method]]));
@@ -99,7 +103,7 @@ test("the WebSocket gateway applies back-pressure to a slow reader", async () =>
   const stream = await opened.promise;
   const blob = new Uint8Array(256 * 1024);
   let written = 1;
-  while (stream.write(newSnapshotResponse({ blob }))) written += 1;
+  while (stream.write(create(SnapshotResponseSchema, { blob }))) written += 1;
   expect(written).toBeLessThan(200);
   let count = 0;
   socket.on("message", () => (count += 1));
@@ -112,12 +116,20 @@ test("the WebSocket gateway applies back-pressure to a slow reader", async () =>
 });
 
 test("long requests and responses keep their order, and each response is one WebSocket message", async () => {
-  const method = bidiStream(decodeWatchRequest, encodeWatchResponse, (stream) =>
-    stream.onMessage(({ createRequest }) => {
-      const events = [newEvent({ kv: newKeyValue({ key: createRequest?.key ?? new Uint8Array(0) }) })];
-      stream.write(newWatchResponse({ events }));
-      if (createRequest?.key.length === 1) stream.end();
-    }),
+  const method = bidiStream(
+    (bytes) => decodeMessage(WatchRequestSchema, bytes),
+    (message: WatchResponse) => encodeMessage(WatchResponseSchema, message),
+    (stream) =>
+      stream.onMessage(({ requestUnion }) => {
+        const createRequest = requestUnion.case === "createRequest" ? requestUnion.value : undefined;
+        const events = [
+          create(EventSchema, {
+            kv: create(KeyValueSchema, { key: createRequest?.key ?? new Uint8Array(0) }),
+          }),
+        ];
+        stream.write(create(WatchResponseSchema, { events }));
+        if (createRequest?.key.length === 1) stream.end();
+      }),
   );
   const gateway = await serveGateway({}, new Map([["/etcdserverpb.Watch/Watch", method]]));
   const { socket, waitForMessages: received } = await connect(gateway, "/v3/watch");

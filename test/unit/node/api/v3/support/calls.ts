@@ -1,16 +1,13 @@
 /** Fake gRPC calls and streams, for calling the API without a transport. */
 
 import { getEventListeners } from "node:events";
+import { type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { Lane, schedulerStats } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
-import {
-  awaitWholeMessage,
-  type Decode,
-  type Encode,
-  type ServerCall,
-  type ServerStream,
-} from "#wire/grpc/service.ts";
+import { awaitWholeMessage, type ServerCall, type ServerStream } from "#wire/grpc/service.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
 
 export class TestCall implements ServerCall {
   readonly path: string;
@@ -159,22 +156,17 @@ export class TestStream implements ServerStream<Uint8Array, Uint8Array> {
   }
 }
 
-export interface Method<Request, Response> {
-  readonly path: string;
-  readonly encodeRequest: Encode<Request>;
-  readonly decodeResponse: Decode<Response>;
-}
-
 /** Calls a unary method. The promise rejects with an `RpcError` if the call fails. */
-export async function callUnary<Request, Response>(
+export async function callUnary<I extends DescMessage, O extends DescMessage>(
   api: Pick<V3Api, "methods">,
-  { path, encodeRequest, decodeResponse }: Method<Request, Response>,
-  request: Request,
-  call: TestCall = new TestCall(path),
-): Promise<Response> {
-  const method = api.methods.get(path);
-  if (method?.type !== "unary") throw new Error(`${path} is not unary`);
-  return decodeResponse(await awaitWholeMessage(method.handle(encodeRequest(request), call), call));
+  rpc: RpcMethod<I, O>,
+  request: MessageInitShape<I>,
+  call: TestCall = new TestCall(getMethodPath(rpc)),
+): Promise<MessageShape<O>> {
+  const method = api.methods.get(getMethodPath(rpc));
+  if (method?.type !== "unary") throw new Error(`${rpc.name} is not unary`);
+  const response = await awaitWholeMessage(method.handle(encodeMessage(rpc.input, request), call), call);
+  return decodeMessage(rpc.output, response);
 }
 
 export function openStream(

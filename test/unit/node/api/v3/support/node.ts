@@ -1,5 +1,6 @@
 /** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Member } from "#etcd/members/member.ts";
 import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
 import { hashPassword } from "#etcd/state/auth/bcrypt.ts";
@@ -10,12 +11,14 @@ import { V3Machine } from "#etcd/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3Node } from "#node/api/v3/v3-node.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { newInternalRaftRequest } from "#wire/proto/gen/raft-internal.ts";
+import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;
+
+type RequestInits = Required<MessageInitShape<typeof InternalRaftRequestSchema>>;
 
 export interface TestNodeOptions {
   readonly quotaBytes?: number;
@@ -104,11 +107,15 @@ export class TestNode implements V3Node {
   }
 
   /** Applies a request as if any member had proposed it. @throws RpcError */
-  applyNow<K extends V3Kind>(kind: K, request: V3Requests[K], caller: AuthCaller = NOBODY): V3Responses[K] {
+  applyNow<K extends V3Kind>(
+    kind: K,
+    request: RequestInits[K] | V3Requests[K],
+    caller: AuthCaller = NOBODY,
+  ): V3Responses[K] {
     this.committed += 1;
     this.applied = this.committed;
-    const header = { id: 0n, ...caller };
-    const outcome = this.machine.apply(newInternalRaftRequest({ header, [kind]: request }), {
+    const header = { username: caller.username, authRevision: BigInt(caller.authRevision) };
+    const outcome = this.machine.apply(create(InternalRaftRequestSchema, { header, [kind]: request }), {
       index: this.applied,
       now: performance.now(),
       isServing: true,

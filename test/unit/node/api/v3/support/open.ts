@@ -1,11 +1,13 @@
 /** The v3 API over a cluster of one member in memory, called without a transport. */
 
+import { type MessageInitShape } from "@bufbuild/protobuf";
 import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import type { V3ApiOptions } from "#node/api/v3/context.ts";
-import { newRangeRequest } from "#wire/proto/gen/rpc.ts";
+import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import { type RequestOpSchema, type TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { callUnary, TestCall } from "./calls.ts";
 import {
   AUTH_ENABLE,
@@ -54,15 +56,17 @@ export function openApi(options: Options = {}): Opened {
 export const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));
 export const text = (value: Uint8Array): string => Buffer.from(value).toString("latin1");
 
+export type Op = MessageInitShape<typeof RequestOpSchema>;
+export type Txn = MessageInitShape<typeof TxnRequestSchema>;
+
 export const ROOT_PASSWORD = "r";
 
 /** Adds `root`, and `alice`, who may read and write the keys that begin with `a`. Then enables auth. */
 export async function enableAuth(api: V3Api): Promise<void> {
-  const options = undefined;
-  await callUnary(api, USER_ADD, { name: "root", password: ROOT_PASSWORD, options, hashedPassword: "" });
-  await callUnary(api, USER_ADD, { name: "alice", password: "a", options, hashedPassword: "" });
+  await callUnary(api, USER_ADD, { name: "root", password: ROOT_PASSWORD });
+  await callUnary(api, USER_ADD, { name: "alice", password: "a" });
   await callUnary(api, ROLE_ADD, { name: "ofA" });
-  const perm = { permType: 2, key: bytes("a"), rangeEnd: bytes("b") };
+  const perm = { permType: Permission_Type.READWRITE, key: bytes("a"), rangeEnd: bytes("b") };
   await callUnary(api, GRANT_PERMISSION, { name: "ofA", perm });
   await callUnary(api, GRANT_ROLE, { user: "alice", role: "ofA" });
   await callUnary(api, GRANT_ROLE, { user: "root", role: "root" });
@@ -77,7 +81,7 @@ export async function logIn(api: V3Api, name: string, password: string): Promise
 
 /** Reads the value of a key. */
 export async function getValue(api: V3Api, key: string, call?: TestCall): Promise<string | undefined> {
-  const { kvs } = await callUnary(api, RANGE, newRangeRequest({ key: bytes(key) }), call);
+  const { kvs } = await callUnary(api, RANGE, { key: bytes(key) }, call);
   const [kv] = kvs;
-  return kv !== undefined && "value" in kv ? text(kv.value) : undefined;
+  return kv && text(kv.value);
 }

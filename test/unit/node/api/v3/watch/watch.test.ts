@@ -1,55 +1,62 @@
 /** Watch streams: IDs, the order of responses, progress, fragments, permissions and slow readers. */
 
+import { type UnknownEnum } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import {
-  decodeWatchResponse,
-  encodeWatchRequest,
-  newCompactionRequest,
-  newPutRequest,
-  newWatchCreateRequest,
-  newWatchRequest,
+  WatchCreateRequest_FilterType as FilterType,
   type WatchCreateRequest,
+  WatchRequestSchema,
   type WatchResponse,
-} from "#wire/proto/gen/rpc.ts";
+  WatchResponseSchema,
+} from "#wire/proto/gen/rpc_pb.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { openStream, TestCall, type TestStream, waitTurns } from "../support/calls.ts";
 import { WATCH } from "../support/methods.ts";
 import type { TestNode } from "../support/node.ts";
-import { bytes, enableAuth, logIn, type Opened, openApi, text } from "../support/open.ts";
+import { bytes, enableAuth, logIn, type Op, type Opened, openApi, text } from "../support/open.ts";
 
-function create(stream: TestStream, key: string, more: Partial<WatchCreateRequest> = {}): void {
-  const createRequest = newWatchCreateRequest({ key: bytes(key), ...more });
-  stream.send(encodeWatchRequest(newWatchRequest({ createRequest })));
+function create(
+  stream: TestStream,
+  key: string,
+  more: Partial<Omit<WatchCreateRequest, "$typeName">> = {},
+): void {
+  const value = { key: bytes(key), ...more };
+  stream.send(encodeMessage(WatchRequestSchema, { requestUnion: { case: "createRequest", value } }));
 }
 
-function cancel(stream: TestStream, watchId: number): void {
-  stream.send(encodeWatchRequest(newWatchRequest({ cancelRequest: { watchId } })));
+function cancel(stream: TestStream, watchId: bigint): void {
+  stream.send(
+    encodeMessage(WatchRequestSchema, { requestUnion: { case: "cancelRequest", value: { watchId } } }),
+  );
 }
 
 function requestProgress(stream: TestStream): void {
-  stream.send(encodeWatchRequest(newWatchRequest({ progressRequest: {} })));
+  stream.send(encodeMessage(WatchRequestSchema, { requestUnion: { case: "progressRequest", value: {} } }));
 }
 
 function put(node: TestNode, key: string, value = ""): void {
-  node.applyNow("put", newPutRequest({ key: bytes(key), value: bytes(value) }));
+  node.applyNow("put", { key: bytes(key), value: bytes(value) });
 }
 
 /** Removes the responses that have been written, and formats each as `ID@REVISION flags KEY=VALUE …`. */
 function takeResponses(stream: TestStream): readonly string[] {
-  return stream.written.splice(0).map((response) => formatResponse(decodeWatchResponse(response)));
+  return stream.written
+    .splice(0)
+    .map((response) => formatResponse(decodeMessage(WatchResponseSchema, response)));
 }
 
 function formatResponse(response: WatchResponse): string {
   const words = [`${response.watchId}@${response.header?.revision ?? "-"}`];
   if (response.created) words.push("created");
   if (response.canceled) words.push("canceled");
-  if (response.compactRevision !== 0) words.push(`compact=${response.compactRevision}`);
+  if (response.compactRevision !== 0n) words.push(`compact=${response.compactRevision}`);
   if (response.cancelReason !== "") words.push(`(${response.cancelReason})`);
   if (response.fragment) words.push("fragment");
   for (const { type, kv, prevKv } of response.events) {
-    if (kv === undefined || "encoded" in kv) throw new Error("an event without a key");
-    const before = prevKv !== undefined && "value" in prevKv ? ` was ${text(prevKv.value)}` : "";
+    if (kv === undefined) throw new Error("an event without a key");
+    const before = prevKv !== undefined ? ` was ${text(prevKv.value)}` : "";
     words.push(type === 1 ? `-${text(kv.key)}${before}` : `${text(kv.key)}=${text(kv.value)}${before}`);
   }
   return words.join(" ");
@@ -65,15 +72,15 @@ function openWatchStream(
 test("watch IDs count from 0 unless the client chooses one; duplicate IDs and empty ranges are rejected", () => {
   const { stream } = openWatchStream();
   create(stream, "a");
-  create(stream, "a", { watchId: 1 });
+  create(stream, "a", { watchId: 1n });
   create(stream, "a");
-  create(stream, "a", { watchId: 1 });
+  create(stream, "a", { watchId: 1n });
   create(stream, "b", { rangeEnd: bytes("a") });
   create(stream, "b", { rangeEnd: bytes("b") });
   create(stream, "b", { rangeEnd: bytes("\0") });
-  cancel(stream, 9);
-  cancel(stream, 1);
-  create(stream, "a", { watchId: 1 });
+  cancel(stream, 9n);
+  cancel(stream, 1n);
+  create(stream, "a", { watchId: 1n });
   expect(takeResponses(stream)).toEqual([
     "0@1 created",
     "1@1 created",
@@ -87,18 +94,30 @@ test("watch IDs count from 0 unless the client chooses one; duplicate IDs and em
   ]);
 });
 
+test("watch IDs beyond 2^53 stay distinct", () => {
+  const { stream, node } = openWatchStream();
+  create(stream, "a", { watchId: 2n ** 63n - 1n });
+  create(stream, "b", { watchId: 2n ** 63n - 2n });
+  put(node, "b");
+  expect(takeResponses(stream)).toEqual([
+    "9223372036854775807@1 created",
+    "9223372036854775806@1 created",
+    "9223372036854775806@2 b=",
+  ]);
+});
+
 test("a watch gets new events as they happen, and past events after its created response", () => {
   const { stream, node } = openWatchStream();
   put(node, "a", "1");
   put(node, "a", "2");
   create(stream, "", { rangeEnd: bytes("\0") });
-  create(stream, "a", { startRevision: 2, prevKv: true });
+  create(stream, "a", { startRevision: 2n, prevKv: true });
   expect(takeResponses(stream)).toEqual(["0@3 created", "1@3 created"]);
   runToEnd(node.watches.catchUp());
   expect(takeResponses(stream)).toEqual(["1@3 a=1 a=2 was 1"]);
   put(node, "b", "1");
   put(node, "a", "3");
-  node.applyNow("deleteRange", { key: bytes("a"), rangeEnd: bytes(""), prevKv: false });
+  node.applyNow("deleteRange", { key: bytes("a") });
   expect(takeResponses(stream).toSorted()).toEqual([
     "0@4 b=1",
     "0@5 a=3",
@@ -106,8 +125,8 @@ test("a watch gets new events as they happen, and past events after its created 
     "1@5 a=3 was 2",
     "1@6 -a was 3",
   ]);
-  create(stream, "a", { startRevision: 2, filters: [0, 7] });
-  create(stream, "a", { startRevision: 2, filters: [1] });
+  create(stream, "a", { startRevision: 2n, filters: [FilterType.NOPUT, 7 as UnknownEnum] });
+  create(stream, "a", { startRevision: 2n, filters: [FilterType.NODELETE] });
   while (runToEnd(node.watches.catchUp()));
   expect(takeResponses(stream)).toEqual(["2@6 created", "3@6 created", "2@6 -a", "3@6 a=1 a=2 a=3"]);
 });
@@ -116,14 +135,14 @@ test("a watch of a compacted revision reports the compaction, and keeps its ID u
   const { stream, node } = openWatchStream();
   put(node, "a", "1");
   put(node, "a", "2");
-  node.applyNow("compaction", newCompactionRequest({ revision: 3 }));
-  create(stream, "a", { startRevision: 2 });
-  create(stream, "a", { startRevision: 3 });
+  node.applyNow("compaction", { revision: 3n });
+  create(stream, "a", { startRevision: 2n });
+  create(stream, "a", { startRevision: 3n });
   runToEnd(node.watches.catchUp());
   expect(takeResponses(stream)).toEqual(["0@3 created", "1@3 created", "0@0 canceled compact=3", "1@3 a=2"]);
   requestProgress(stream);
   expect(takeResponses(stream)).toEqual([]);
-  cancel(stream, 0);
+  cancel(stream, 0n);
   requestProgress(stream);
   expect(takeResponses(stream)).toEqual(["0@3 canceled", "-1@3"]);
 });
@@ -133,7 +152,7 @@ test("a progress request is answered only when all watches of the stream have ca
   requestProgress(stream);
   expect(takeResponses(stream)).toEqual([]);
   put(node, "a", "1");
-  create(stream, "a", { startRevision: 1 });
+  create(stream, "a", { startRevision: 1n });
   requestProgress(stream);
   expect(takeResponses(stream)).toEqual(["0@2 created"]);
   runToEnd(node.watches.catchUp());
@@ -143,7 +162,7 @@ test("a progress request is answered only when all watches of the stream have ca
 
 test("a watch with a negative start revision is rejected as compacted", () => {
   const { stream } = openWatchStream();
-  create(stream, "a", { startRevision: -1 });
+  create(stream, "a", { startRevision: -1n });
   expect(takeResponses(stream)).toEqual([
     "-1@1 created canceled (etcdserver: mvcc: required revision has been compacted)",
   ]);
@@ -151,7 +170,7 @@ test("a watch with a negative start revision is rejected as compacted", () => {
 
 test("a watch of a future revision gets no progress response before that revision", () => {
   const { stream, node } = openWatchStream();
-  create(stream, "a", { startRevision: 3 });
+  create(stream, "a", { startRevision: 3n });
   requestProgress(stream);
   put(node, "a", "1");
   requestProgress(stream);
@@ -178,7 +197,7 @@ test("progress notifications are sent only while a watch is idle", () => {
   expect(takeResponses(stream)).toEqual([]);
   vi.advanceTimersByTime(1100);
   expect(takeResponses(stream)).toEqual(["0@3"]);
-  cancel(stream, 0);
+  cancel(stream, 0n);
   vi.advanceTimersByTime(5000);
   expect(takeResponses(stream)).toEqual(["0@3 canceled"]);
 });
@@ -187,17 +206,13 @@ test("large watch responses are fragmented only on request", () => {
   // Responses may exceed the request limit by 512 KiB.
   const { stream, node } = openWatchStream({ maxRequestBytes: 0 });
   const value = "x".repeat(200 * 1024);
-  const requestPut = (key: string): object => newPutRequest({ key: bytes(key), value: bytes(value) });
   create(stream, "a", { rangeEnd: bytes("b"), fragment: true });
   create(stream, "a", { rangeEnd: bytes("b") });
   takeResponses(stream);
-  const success = ["a1", "a2", "a3", "a4", "a5"].map((key) => ({
-    requestRange: undefined,
-    requestPut: requestPut(key) as ReturnType<typeof newPutRequest>,
-    requestDeleteRange: undefined,
-    requestTxn: undefined,
-  }));
-  node.applyNow("txn", { compare: [], success, failure: [] });
+  const success = ["a1", "a2", "a3", "a4", "a5"].map(
+    (key): Op => ({ request: { case: "requestPut", value: { key: bytes(key), value: bytes(value) } } }),
+  );
+  node.applyNow("txn", { success });
   const dropValues = (response: string): string => response.replaceAll(/=x+/g, "");
   expect(takeResponses(stream).map(dropValues)).toEqual([
     "0@2 fragment a1 a2",
@@ -312,7 +327,7 @@ test("beyond the memory limit only small streams get watches, until others are c
     false,
   ]);
   expect(logged.join()).toMatch(/too many watches on this member.*127\.0\.0\.1:50000/);
-  cancel(stream, 0);
+  cancel(stream, 0n);
   expect([isRejected(stream, 7000), isRejected(other, 7000)]).toEqual([false, true]);
   stream.call.cancel();
   expect(isRejected(other, 7000)).toBe(false);

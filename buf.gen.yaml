@@ -1,0 +1,13 @@
+# `npm run generate:proto` writes src/wire/proto/gen from the .proto files beside it.
+version: v2
+clean: true
+inputs:
+  - directory: src/wire/proto
+plugins:
+  - local: protoc-gen-es
+    out: src/wire/proto/gen
+    opt:
+      - target=ts
+      - import_extension=ts
+      # Node only strips types, so it cannot run TypeScript's enums.
+      - erasable_syntax=true

@@ -1,0 +1,53 @@
+/** Decodes clients' requests, and rejects those that would become far more objects than any real request. */
+
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { decodeMessage } from "#wire/proto/codec.ts";
+import { CompareSchema, RequestOpSchema, type TxnRequest, TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { Reader } from "#wire/proto/wire.ts";
+import { PEER_URLS_MAX } from "../peer-urls.ts";
+
+/** Except for a transaction, a request has at most one nested message. But it may repeat that, and each is decoded. */
+const NESTED_MAX = 1024;
+
+/** All levels together may have this many times `--max-txn-ops` conditions and operations. */
+const NESTING_FACTOR = 128;
+
+/** @throws RpcError requestTooLarge; RefusedError malformed_message */
+export function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
+  let nested = 0;
+  return decodeMessage(schema, bytes, () => {
+    nested += 1;
+    if (nested > NESTED_MAX) throw RPC_ERRORS.requestTooLarge;
+  });
+}
+
+/**
+ * Decodes a transaction, unless it has too many parts. `--max-txn-ops` is not enough, because it limits each level
+ * separately and is checked after decoding, when a 2 MB request may already have become a million objects.
+ * @throws RpcError tooManyOps; RefusedError malformed_message
+ */
+export function decodeTxnRequest(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
+  let parts = 0;
+  let previous: DescMessage | undefined;
+  return decodeMessage(TxnRequestSchema, bytes, (schema) => {
+    // An operation and its request count as one part. If it repeats the request, each repetition counts too.
+    if (previous !== RequestOpSchema || schema === RequestOpSchema || schema === CompareSchema) parts += 1;
+    previous = schema;
+    if (parts > maxTxnOps * NESTING_FACTOR) throw RPC_ERRORS.tooManyOps;
+  });
+}
+
+/**
+ * Decodes a request with peer URLs. It counts them first, because each becomes a string.
+ * @throws RpcError memberBadUrls; RefusedError malformed_message
+ */
+export function decodeMemberRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
+  const field = schema.field["peerURLs"]?.number;
+  let urls = 0;
+  for (const reader = new Reader(bytes, schema.name); reader.next(); reader.skip()) {
+    if (reader.field === field) urls += 1;
+    if (urls > PEER_URLS_MAX) throw RPC_ERRORS.memberBadUrls;
+  }
+  return decodeRequest(schema, bytes);
+}

@@ -1,0 +1,117 @@
+import { type DescMessage, type MessageShape, toJsonString } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import { utf8Encode } from "#lib/bytes/utf8.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
+import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
+import { Random } from "#test/sim/random.ts";
+import { METHODS } from "#test/support/api-methods.ts";
+import { drawMessage } from "#test/unit/fuzz/random-message.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { AuthRoleAddRequestSchema, PutRequestSchema, TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { Code } from "#wire/proto/rpc-error.ts";
+
+const REJECTED = expect.objectContaining({
+  code: Code.invalidArgument,
+  message: expect.stringMatching(/^invalid JSON: /),
+});
+
+function read<S extends DescMessage>(
+  schema: S,
+  json: string | Uint8Array,
+  ignoresUnknownEnums = false,
+): MessageShape<S> {
+  const bytes = typeof json === "string" ? utf8Encode(json) : json;
+  return decodeMessage(schema, runToEnd(encodeJsonRequest(schema, bytes, ignoresUnknownEnums)));
+}
+
+test.each([{ useProtoFieldName: true }, { enumAsInteger: true }, { alwaysEmitImplicit: true }])(
+  "every request keeps its meaning in JSON that is written with %j",
+  (options) => {
+    const random = new Random(1);
+    for (const { input } of METHODS)
+      for (let run = 0; run < 10; run += 1) {
+        const message = drawMessage(random, input);
+        const json = toJsonString(input, message, options);
+        expect(read(input, json)).toEqual(decodeMessage(input, encodeMessage(input, message)));
+      }
+  },
+);
+
+test.each([
+  ["7587862072907194117", 7_587_862_072_907_194_117n],
+  ["1234567890123456800", 1_234_567_890_123_456_800n],
+  ["-9223372036854775808", -(2n ** 63n)],
+  ['"9223372036854775807"', 2n ** 63n - 1n],
+  ['" 7\\t"', 7n],
+  ["null", 0n],
+])("the int64 %s is read exactly", (lease, expected) => {
+  expect(read(PutRequestSchema, `{"lease":${lease}}`).lease).toBe(expected);
+});
+
+test.each([
+  '""',
+  '" "',
+  '"-"',
+  '"5 x"',
+  '"0x1"',
+  "{}",
+  "true",
+  "1.5",
+  "7.5878620729072e18",
+  "1e999",
+  "9223372036854775808",
+])("%s is rejected as an int64", (lease) => {
+  expect(() => read(PutRequestSchema, `{"lease":${lease}}`)).toThrow(REJECTED);
+});
+
+test("a null does not count as a member of a oneof, and the last of several members wins", () => {
+  const { compare, success } = read(
+    TxnRequestSchema,
+    JSON.stringify({
+      compare: [{ version: 1, modRevision: 2, mod_revision: 3, value: null }],
+      success: [{ request_range: null, request_put: {}, request_txn: null }],
+    }),
+  );
+  expect(compare[0]?.targetUnion).toEqual({ case: "modRevision", value: 3n });
+  expect(success[0]?.request.case).toBe("requestPut");
+});
+
+test("an unknown field is always ignored, but an unknown enum name only on request", () => {
+  const json = '{"compare":[{"target":"MODIFIED"}]}';
+  expect(() => read(TxnRequestSchema, json)).toThrow('CompareTarget from JSON: "MODIFIED"');
+  expect(read(TxnRequestSchema, json, true).compare).toHaveLength(1);
+  expect(read(TxnRequestSchema, '{"compare":[{"x":1,"__proto__":{}}]}').compare).toHaveLength(1);
+});
+
+test("invalid Unicode in gateway JSON is replaced with U+FFFD", () => {
+  const readName = (json: string | Uint8Array): string => read(AuthRoleAddRequestSchema, json).name;
+  expect(readName(Buffer.from('{"name":"a\xff"}', "latin1"))).toBe("a\ufffd");
+  expect(readName('{"name":"\\ud83d\\ude00\\ud83d \\udcff\\\\\\""}')).toBe('\u{1f600}\ufffd \ufffd\\"');
+});
+
+test.each(["foo", "YQ", "YWJj*", "Y===", "YQ=", "YQ=x", "_w==", "\nYWJjY"])(
+  "the invalid base64 %j is rejected",
+  (key) => {
+    expect(() => read(PutRequestSchema, JSON.stringify({ key }))).toThrow(REJECTED);
+  },
+);
+
+test("line breaks in base64 are ignored", () => {
+  const { key } = read(PutRequestSchema, JSON.stringify({ key: "\nYW\r\nI\n=\n" }));
+  expect(Buffer.from(key).toString()).toBe("ab");
+});
+
+test.each(["01", "1.", "-", "1e", "tru", "nulll", '"\\q"', '"\\u12"', '{"\\q":1}'])(
+  "the invalid JSON %s is rejected even in an unknown field",
+  (value) => {
+    expect(() => read(PutRequestSchema, `{"x":${value}}`)).toThrow(REJECTED);
+  },
+);
+
+test("gateway JSON limits the nesting depth", () => {
+  const nest = (depth: number): string =>
+    `${'{"success":[{"request_txn":'.repeat(depth)}{}${"}]}".repeat(depth)}`;
+  expect(() => read(TxnRequestSchema, nest(290))).not.toThrow();
+  for (const depth of [310, 3000, 100_000])
+    expect(() => read(TxnRequestSchema, nest(depth))).toThrow(/^invalid JSON: .*depth/);
+});
