@@ -3,14 +3,39 @@
  * unquoted 64-bit numbers. Pure. Source: etcd `server/etcdserver/api/membership/{member,cluster}.go`.
  */
 
-import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { catchRejection, RefusedError } from "#lib/errors.ts";
+import * as v from "valibot";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { JsonReader } from "#lib/json-reader.ts";
 import { compareIds } from "#raft/conf.ts";
 import type { Attributes, Member } from "./member.ts";
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
+
+/** Go reads a lone surrogate as U+FFFD. */
+const TEXT = v.pipe(
+  v.string(),
+  v.transform((text) => text.toWellFormed()),
+);
+const URLS = v.nullish(v.array(TEXT), () => []);
+/** As in Go, unknown fields are skipped, and null means absent. */
+const CONTEXT = v.pipe(
+  v.unknown(),
+  v.check((input) => !Array.isArray(input)),
+  v.object({
+    id: v.nullish(v.pipe(v.bigint(), v.maxValue(ID_MAX)), 0n),
+    peerURLs: URLS,
+    isLearner: v.nullish(v.boolean(), false),
+    name: v.nullish(TEXT, ""),
+    clientURLs: URLS,
+    isPromote: v.nullish(v.boolean(), false),
+  }),
+  v.transform(
+    ({ id, peerURLs, isLearner, name, clientURLs, isPromote }): ChangeContext => ({
+      member: { id, peerUrls: peerURLs, isLearner, name, clientUrls: clientURLs },
+      isPromote,
+    }),
+  ),
+);
 
 /** The payload of a membership change (etcd `ConfigChangeContext`). */
 export interface ChangeContext {
@@ -74,7 +99,7 @@ const renderStrings = (texts: readonly string[]): string => `[${texts.map(toGoJs
 
 /** Returns undefined for malformed input. */
 export function parseMembers(text: string): Member[] | undefined {
-  return parse(utf8Encode(text), (json) => json.list(() => readContext(json).member));
+  return parse(v.array(CONTEXT), text)?.map(({ member }) => member);
 }
 
 /**
@@ -82,53 +107,29 @@ export function parseMembers(text: string): Member[] | undefined {
  * member.
  */
 export function decodeContext(context: Uint8Array): ChangeContext | undefined {
-  return parse(context, readContext);
+  return parse(CONTEXT, utf8Decode(context));
 }
 
 /** Returns undefined for malformed input. */
 export function parseRaftAttributes(text: string): RaftAttributes | undefined {
-  return decodeContext(utf8Encode(text))?.member;
+  return parse(CONTEXT, text)?.member;
 }
 
 /** Returns undefined for malformed input. */
 export function parseAttributes(text: string): Attributes | undefined {
-  return decodeContext(utf8Encode(text))?.member;
+  return parse(CONTEXT, text)?.member;
 }
 
-function parse<T>(bytes: Uint8Array, read: (json: JsonReader) => T): T | undefined {
-  const json = new JsonReader(bytes);
-  const result = catchRejection(() => {
-    const value = read(json);
-    json.end();
-    return value;
-  });
-  return result instanceof RefusedError ? undefined : result;
-}
-
-/** Accepts fields in any order, skips unknown ones, and treats null as absent. */
-function readContext(json: JsonReader): ChangeContext {
-  let id = 0n;
-  let peerUrls: string[] = [];
-  let isLearner = false;
-  let name = "";
-  let clientUrls: string[] = [];
-  let isPromote = false;
-  for (const key of json.keys()) {
-    if (json.skipNull()) continue;
-    if (key === "id") id = readId(json);
-    else if (key === "peerURLs") peerUrls = json.list(() => json.string());
-    else if (key === "isLearner") isLearner = json.boolean();
-    else if (key === "name") name = json.string();
-    else if (key === "clientURLs") clientUrls = json.list(() => json.string());
-    else if (key === "isPromote") isPromote = json.boolean();
-    else json.skip();
+function parse<T>(schema: v.GenericSchema<unknown, T>, text: string): T | undefined {
+  try {
+    return v.parse(schema, JSON.parse(text, reviveId));
+  } catch {
+    // This includes a stack overflow, which deep nesting causes in a reviver.
+    return undefined;
   }
-  return { member: { id, peerUrls, isLearner, name, clientUrls }, isPromote };
 }
 
-function readId(json: JsonReader): bigint {
-  const id = json.integer();
-  if (id < 0n || id > ID_MAX)
-    throw new RefusedError("json", `${id} is not a valid member ID: it must fit in 64 bits`);
-  return id;
+/** Reads an ID from its digits, because a number would round it. */
+function reviveId(key: string, value: unknown, { source = "" }: { source?: string } = {}): unknown {
+  return key === "id" && /^\d{1,20}$/.test(source) ? BigInt(source) : value;
 }

@@ -33,9 +33,13 @@ export interface RemoteVersion {
   readonly cluster: string;
 }
 
+/** Enough for a thousand members. Parsing megabytes of tiny values would hold up the process for seconds. */
+const MEMBERS_BYTES_MAX = 256 * 1024;
+
 /** `GET /members`. @throws EnvironmentError peer_unreachable, peer_answer. */
 export async function getMembers(peerUrl: string, options: MemberRequestOptions): Promise<RemoteCluster> {
-  const response = await requestMember(peerUrl, { method: "GET", path: "/members" }, options);
+  const request = { method: "GET", path: "/members", responseBytesMax: MEMBERS_BYTES_MAX } as const;
+  const response = await requestMember(peerUrl, request, options);
   const members = parseMembers(response.body);
   if (members === undefined)
     throw badResponseError(peerUrl, "/members", response, "is not a list of members");
@@ -84,9 +88,10 @@ export async function promoteMember(
 ): Promise<PromoteResult> {
   const path = `/members/promote/${id}`;
   const headers = token === undefined ? {} : { Authorization: token };
+  const request = { method: "POST", path, headers, responseBytesMax: MEMBERS_BYTES_MAX } as const;
   let response: HttpResponse;
   try {
-    response = await requestMember(peerUrl, { method: "POST", path, headers }, options);
+    response = await requestMember(peerUrl, request, options);
   } catch (error) {
     return { type: "failed", message: describeNetworkFailure(error) };
   }

@@ -82,3 +82,8 @@ test("the member list from etcd's peer port is parsed, and malformed lists are r
   ]);
   for (const bad of ["", "{}", "404 page not found", "[{}", "[1]"]) expect(parseMembers(bad)).toBeUndefined();
 });
+
+test("an ID beyond 64 bits and endless nesting are rejected", () => {
+  expect(parseMembers('[{"id":18446744073709551616}]')).toBeUndefined();
+  expect(parseMembers(`[{"more":${"[".repeat(100_000)}${"]".repeat(100_000)}}]`)).toBeUndefined();
+});

@@ -108,6 +108,11 @@ describe("a v2 store written by another tool", () => {
     });
   });
 
+  test.each(["__proto__", "constructor", "\ufeff"])("may have a directory named %j", (name) => {
+    const store = recoverStore(`{"Root":${root(`"${name}":${dir("", `"a":${FILE}`)}`)},"CurrentIndex":9}`);
+    expect(listing(store, `/1/${name}/a`)).toContain('"value":"v"');
+  });
+
   test("may be 12,000 levels deep", () => {
     const depth = 12_000;
     const json = `{"Root":${'{"Children":{"d":'.repeat(depth)}${FILE}${"}}".repeat(depth)},"CurrentIndex":1}`;
@@ -117,13 +122,13 @@ describe("a v2 store written by another tool", () => {
 
 describe("recovering an invalid v2 store", () => {
   test.each([
-    ["empty input", "", "expected an object at byte 0 of 0"],
+    ["empty input", "", "Unexpected end of JSON input"],
     ["a document without Root", "{}", "it has no Root"],
     ["a file as root", `{"Root":${FILE},"CurrentIndex":1}`, "its Root is a file"],
     ["a missing index", `{"Root":${root("")}}`, "it has no CurrentIndex"],
     ["an unsupported version", '{"CurrentVersion":3}', "its version is 3, but only 2 is supported"],
-    ["truncated input", `{"Root":${root("")},"CurrentIn`, "expected the end of the string"],
-    ["trailing data", `{"Root":${root("")},"CurrentIndex":1}{`, "expected the end at"],
+    ["truncated input", `{"Root":${root("")},"CurrentIn`, "Unexpected end of JSON input"],
+    ["trailing data", `{"Root":${root("")},"CurrentIndex":1}{}`, "after JSON"],
     ["a bad time", `{"Root":{"ExpireTime":"tomorrow"}}`, '"tomorrow" is not a valid time'],
     ["an impossible day", `{"Root":{"ExpireTime":"2026-02-30T00:00:00Z"}}`, "is not a valid time"],
     ["an index too big", '{"CurrentIndex":9007199254740992}', "a number below 2^53"],

@@ -140,9 +140,9 @@ test("children are saved sorted by name, but in insertion order in a very large 
   const order = [...utf8Decode(store.save()).matchAll(/"Path":"\/1\/([^"]+)"/g)].map((match) => match[1]);
   expect(order).toEqual(["B", "a", "b", "\ufffc", "😀"]);
   const big = new TreeStore();
-  for (let n = 20_001; n > 0; n -= 1) big.set(`/1/${n}`, false, "", FOREVER, 0n);
+  for (let n = 20_001; n > 0; n -= 1) big.set(`/1/k${n}`, false, "", FOREVER, 0n);
   expect(utf8Decode(big.save())).toContain(
-    '"1":{"Path":"/1","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{"20001":',
+    '"1":{"Path":"/1","CreatedIndex":0,"ModifiedIndex":0,"ExpireTime":"0001-01-01T00:00:00Z","Value":"","Children":{"k20001":',
   );
   const again = new TreeStore();
   again.recover(big.save());
