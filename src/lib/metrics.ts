@@ -1,25 +1,12 @@
 /**
- * Declares Prometheus metrics. A "computed" metric is read at each scrape, so that hot paths only update plain numbers.
+ * Declares Prometheus metrics. A "computed" metric reads its values from other state at each scrape.
  */
 
-import {
-  Counter,
-  Gauge,
-  Histogram,
-  type Metric,
-  type MetricValueWithName,
-  type Registry,
-} from "@prometheus-io/client";
+import { Counter, Gauge, Histogram, type Registry } from "@prometheus-io/client";
 import { Lane } from "./limits/scheduler.ts";
-import type { PlainHistogram } from "./plain-histogram.ts";
 
 /** One time series: the values of its labels, in the order of their names, and its value. */
 export type MetricSample = readonly [...labels: string[], value: number];
-
-export interface LabelledHistogram {
-  readonly labels: Readonly<Record<string, string>>;
-  readonly histogram: PlainHistogram;
-}
 
 interface Options {
   readonly name: string;
@@ -28,11 +15,10 @@ interface Options {
   readonly registers: Registry[];
 }
 
-type Value = MetricValueWithName<string>;
 type Read = () => number | Iterable<MetricSample> | Promise<Iterable<MetricSample>>;
 
-/** A metric with more values than this is rendered in its own scheduler turn, after all metrics have been read. */
-const SHORT_METRIC_VALUES = 20;
+/** A computed metric with more series than this is rendered in its own scheduler turn, after all have been read. */
+const SHORT_METRIC_SERIES = 20;
 
 export class Metrics {
   readonly #registry: Registry;
@@ -63,33 +49,11 @@ export class Metrics {
   }
 
   computedCounter(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#registerComputed(name, help, "counter", () => readValues(read, labelNames));
+    void new Counter({ ...this.#buildOptions(name, help, labelNames), collect: refill(read, labelNames) });
   }
 
   computedGauge(name: string, help: string, read: Read, labelNames: readonly string[] = []): void {
-    this.#registerComputed(name, help, "gauge", () => readValues(read, labelNames));
-  }
-
-  computedHistogram(name: string, help: string, read: () => Iterable<LabelledHistogram>): void {
-    this.#registerComputed(name, help, "histogram", () =>
-      [...read()].flatMap((each) => toHistogramValues(this.#prefix + name, each)),
-    );
-  }
-
-  /** Registers a metric with its own `get`. The library's classes would have to be emptied and refilled at each scrape. */
-  #registerComputed(
-    name: string,
-    help: string,
-    type: string,
-    values: () => Value[] | Promise<Value[]>,
-  ): void {
-    const head = { name: this.#prefix + name, help, type, aggregator: "sum" };
-    const get = async (): Promise<object> => {
-      const all = await values();
-      if (all.length > SHORT_METRIC_VALUES) await lane.nextTurn();
-      return { ...head, values: all };
-    };
-    this.#registry.registerMetric({ ...head, get, reset: () => {} } as unknown as Metric);
+    void new Gauge({ ...this.#buildOptions(name, help, labelNames), collect: refill(read, labelNames) });
   }
 
   #buildOptions(name: string, help: string, labelNames: readonly string[]): Options {
@@ -116,33 +80,19 @@ export function renderMetrics(registry: Registry): Promise<string> {
   return next;
 }
 
-async function readValues(read: Read, labelNames: readonly string[]): Promise<Value[]> {
-  const result = read();
-  // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with
-  // each other.
-  const samples = result instanceof Promise ? await result : result;
-  if (typeof samples === "number") return [{ labels: {}, value: samples }];
-  const values = new Map<string, Value>();
-  for (const sample of samples) {
-    const key = sample.slice(0, -1).join("\n");
-    const value = values.get(key) ?? { labels: {}, value: 0 };
-    for (const [at, name] of labelNames.entries()) value.labels[name] = sample[at] ?? "";
-    value.value += sample.at(-1) as number;
-    values.set(key, value);
-  }
-  return values.size === 0 && labelNames.length === 0 ? [{ labels: {}, value: 0 }] : [...values.values()];
-}
-
-function toHistogramValues(name: string, { labels, histogram }: LabelledHistogram): Value[] {
-  let below = 0;
-  const buckets = histogram.bounds.map((le, at) => {
-    below += histogram.counts[at] ?? 0;
-    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: below };
-  });
-  return [
-    ...buckets,
-    { metricName: `${name}_bucket`, labels: { ...labels, le: "+Inf" }, value: histogram.count },
-    { metricName: `${name}_sum`, labels, value: histogram.sum },
-    { metricName: `${name}_count`, labels, value: histogram.count },
-  ];
+/** Returns a `collect` function that replaces all series of its metric. */
+function refill(read: Read, labelNames: readonly string[]) {
+  return async function (this: Counter<string> | Gauge<string>): Promise<void> {
+    const result = read();
+    // Only await a real promise. That way, the metrics of a scrape are read in the same turn, and are consistent with
+    // each other.
+    const samples = result instanceof Promise ? await result : result;
+    const series = typeof samples === "number" ? [[samples]] : [...samples];
+    if (series.length > SHORT_METRIC_SERIES) await lane.nextTurn();
+    this.reset();
+    for (const sample of series) {
+      const labels = Object.fromEntries(labelNames.map((name, at) => [name, sample[at] ?? ""]));
+      this.inc(labels, sample.at(-1) as number);
+    }
+  };
 }

@@ -3,9 +3,8 @@
  * dashboards keep working. Our own metrics begin with `quorate_`.
  */
 
-import { Registry as MetricRegistry } from "@prometheus-io/client";
+import { type Counter, Registry as MetricRegistry } from "@prometheus-io/client";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
-import { PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemoryPlan } from "../config/memory-plan.ts";
 import type { MemberRole } from "../rules/cluster.ts";
@@ -17,13 +16,6 @@ export type EndpointLabel = "new" | "token" | "health";
 const METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"]);
 
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
-
-/** Every request is counted, so these are plain numbers. prom-client would look up the labels on each increment. */
-interface Endpoint {
-  /** The number of responses by method and status. */
-  readonly responses: Map<string, Map<number, number>>;
-  readonly seconds: PlainHistogram;
-}
 
 export class ServiceMetrics {
   readonly registry = new MetricRegistry();
@@ -46,21 +38,19 @@ export class ServiceMetrics {
     "role",
     "repeated",
   ]);
-  readonly #endpoints = {
-    new: this.#createEndpoint("new"),
-    token: this.#createEndpoint("token"),
-    health: this.#createEndpoint("health"),
+  readonly #durations = this.#metrics.histogram(
+    "quorate_http_request_duration_seconds",
+    "Time from request headers to response, excluding long polls",
+    ["endpoint"],
+    SECONDS,
+  );
+  readonly #responses = {
+    new: this.#createResponseCounter("new"),
+    token: this.#createResponseCounter("token"),
+    health: this.#createResponseCounter("health"),
   };
 
   constructor(discovery: Discovery) {
-    this.#metrics.computedHistogram(
-      "quorate_http_request_duration_seconds",
-      "Time from request headers to response, excluding long polls",
-      () =>
-        Object.entries(this.#endpoints)
-          .filter(([, { seconds }]) => seconds.count > 0)
-          .map(([endpoint, { seconds }]) => ({ labels: { endpoint }, histogram: seconds })),
-    );
     registerProcessMetrics(this.registry);
     for (const role of ["member", "proxy"]) this.#registrations.inc({ role, repeated: "false" }, 0);
     for (const kind of ["connections", "polls"]) this.clientLimitRejections.inc({ of: kind }, 0);
@@ -143,26 +133,19 @@ export class ServiceMetrics {
     status: number,
     startedAt: number | undefined,
   ): void {
-    const { responses, seconds } = this.#endpoints[endpoint];
-    const label = METHODS.has(method) ? method : "unknown";
-    const byStatus = responses.get(label) ?? new Map<number, number>();
-    responses.set(label, byStatus.set(status, (byStatus.get(status) ?? 0) + 1));
-    if (startedAt !== undefined) seconds.add((performance.now() - startedAt) / 1000);
+    const label = METHODS.has(method) ? method.toLowerCase() : "unknown";
+    this.#responses[endpoint].inc({ code: status, method: label });
+    if (startedAt !== undefined)
+      this.#durations.observe({ endpoint }, (performance.now() - startedAt) / 1000);
   }
 
   countRegistration(role: MemberRole, created: boolean): void {
     this.#registrations.inc({ role, repeated: String(!created) });
   }
 
-  #createEndpoint(name: EndpointLabel): Endpoint {
-    const responses: Endpoint["responses"] = new Map();
-    const read = (): MetricSample[] =>
-      [...responses].flatMap(([method, byStatus]) =>
-        [...byStatus].map(([status, count]): MetricSample => [String(status), method.toLowerCase(), count]),
-      );
+  #createResponseCounter(name: EndpointLabel): Counter<string> {
     const help = `Number of requests for /${name}`;
-    this.#metrics.computedCounter(`endpoint_${name}_requests_total`, help, read, ["code", "method"]);
-    return { responses, seconds: new PlainHistogram(SECONDS) };
+    return this.#metrics.counter(`endpoint_${name}_requests_total`, help, ["code", "method"]);
   }
 
   #collectSize(discovery: Discovery): void {

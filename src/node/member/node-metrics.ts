@@ -3,10 +3,9 @@
  * `server/wal/metrics.go`, `server/mvcc/metrics.go`, `server/etcdserver/api/snap/metrics.go`.
  */
 
-import type { Registry } from "@prometheus-io/client";
+import { exponentialBuckets, type Registry } from "@prometheus-io/client";
 import { FEATURE_GATES, FEATURES, type Features } from "#etcd/config/feature-gates.ts";
-import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
-import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
+import { Metrics } from "#lib/metrics.ts";
 import type { ApplyMeter } from "../replica/replica-options.ts";
 import type { CompactionMetrics } from "./maintenance/compaction.ts";
 
@@ -19,25 +18,17 @@ export function createNodeMetrics(registry: Registry) {
     const metric = metrics.counter(name, help);
     return () => metric.inc();
   };
-  const histogram: MakeHistogram = (name, help, bounds = exponentialBounds(0.001, 2, 14)) => {
-    const plain = new PlainHistogram(bounds);
-    metrics.computedHistogram(name, help, () => [{ labels: {}, histogram: plain }]);
-    return (value) => plain.add(value);
+  const histogram: MakeHistogram = (name, help, buckets = exponentialBuckets(0.001, 2, 14)) => {
+    const metric = metrics.histogram(name, help, [], buckets);
+    return (value) => metric.observe(value);
   };
 
-  let pending = 0;
-  metrics.computedGauge(
+  const pending = metrics.gauge(
     "etcd_server_proposals_pending",
     "The current number of pending proposals to commit.",
-    () => pending,
   );
   // Despite its name, this is a gauge in etcd.
-  let walBytes = 0;
-  metrics.computedGauge(
-    "etcd_disk_wal_write_bytes_total",
-    "Total number of bytes written in WAL.",
-    () => walBytes,
-  );
+  const walBytes = metrics.gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.");
   const observeWalWrite = histogram(
     "etcd_disk_wal_write_duration_seconds",
     "The latency distributions of write called by WAL.",
@@ -67,7 +58,12 @@ export function createNodeMetrics(registry: Registry) {
     databaseSaved: histogram(
       "etcd_snap_db_save_total_duration_seconds",
       "The total latency distributions of v3 snapshot save",
-      exponentialBounds(0.1, 2, 10),
+      exponentialBuckets(0.1, 2, 10),
+    ),
+    leaseGranted: histogram(
+      "etcd_debugging_lease_ttl_total",
+      "Bucketed histogram of lease TTLs.",
+      exponentialBuckets(1, 2, 24),
     ),
     ...createCompactionMetrics(metrics, histogram),
     ...createApplyMeter(metrics),
@@ -86,12 +82,8 @@ export function createNodeMetrics(registry: Registry) {
     ),
     learnerNotPromoted: (reason: string) => notPromoted.inc({ Reason: reason }),
     leaderChanged: counter("etcd_server_leader_changes_seen_total", "The number of leader changes seen."),
-    proposalStarted() {
-      pending += 1;
-    },
-    proposalEnded() {
-      pending -= 1;
-    },
+    proposalStarted: () => pending.inc(),
+    proposalEnded: () => pending.dec(),
     proposalFailed: counter(
       "etcd_server_proposals_failed_total",
       "The total number of failed proposals seen.",
@@ -110,7 +102,7 @@ export function createNodeMetrics(registry: Registry) {
     ),
     /** The duration includes the sync. */
     walWritten(bytes: number, seconds: number) {
-      walBytes += bytes;
+      walBytes.inc(bytes);
       observeWalWrite(seconds);
     },
     backendCommitted: histogram(
@@ -124,25 +116,25 @@ export function createNodeMetrics(registry: Registry) {
   };
 }
 
-type MakeHistogram = (name: string, help: string, bounds?: number[]) => (value: number) => void;
+type MakeHistogram = (name: string, help: string, buckets?: number[]) => (value: number) => void;
 
 function createCompactionMetrics(metrics: Metrics, histogram: MakeHistogram): CompactionMetrics {
   const pauses = {
     database: histogram(
       "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
       "Bucketed histogram of db compaction pause duration.",
-      exponentialBounds(1, 2, 13),
+      exponentialBuckets(1, 2, 13),
     ),
     index: histogram(
       "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
       "Bucketed histogram of index compaction pause duration.",
-      exponentialBounds(0.5, 2, 14),
+      exponentialBuckets(0.5, 2, 14),
     ),
   };
   const observeTotal = histogram(
     "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
     "Bucketed histogram of db compaction total duration.",
-    exponentialBounds(100, 2, 14),
+    exponentialBuckets(100, 2, 14),
   );
   const last = metrics.gauge(
     "etcd_debugging_mvcc_db_compaction_last",
@@ -158,29 +150,20 @@ function createCompactionMetrics(metrics: Metrics, histogram: MakeHistogram): Co
 }
 
 function createApplyMeter(metrics: Metrics): ApplyMeter {
-  const all: LabelledHistogram[] = [];
-  const makeMap = (): Map<string, PlainHistogram> => new Map();
-  const good = { v2: makeMap(), v3: makeMap() };
-  const bad = { v2: makeMap(), v3: makeMap() };
   let startedAt = 0;
-  metrics.computedHistogram(
+  const durations = metrics.histogram(
     "etcd_server_apply_duration_seconds",
     "The latency distributions of v2 apply called by backend.",
-    () => all,
+    ["op", "success", "version"],
+    exponentialBuckets(0.0001, 2, 20),
   );
   return {
     onApplyStart() {
       startedAt = performance.now();
     },
     onApplyEnd(version, operation, succeeded) {
-      const byOperation = (succeeded ? good : bad)[version];
-      let histogram = byOperation.get(operation);
-      if (histogram === undefined) {
-        histogram = new PlainHistogram(exponentialBounds(0.0001, 2, 20));
-        byOperation.set(operation, histogram);
-        all.push({ labels: { op: operation, success: String(succeeded), version }, histogram });
-      }
-      histogram.add((performance.now() - startedAt) / 1000);
+      const seconds = (performance.now() - startedAt) / 1000;
+      durations.observe({ op: operation, success: String(succeeded), version }, seconds);
     },
   };
 }

@@ -5,22 +5,22 @@
 
 import type { Registry } from "@prometheus-io/client";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
-import type { PlainHistogram } from "#lib/plain-histogram.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import type { PeerCounters } from "../peer/counters.ts";
+import type { PeerCounters, PeerHistograms } from "../peer/counters.ts";
 
 export interface CountedPeers {
+  readonly histograms: PeerHistograms;
   getAllCounters(): ReadonlyMap<NodeId, PeerCounters>;
 }
 
-/** The fields of `PeerCounters` that hold a `T`. */
-type Field<T> = { [K in keyof PeerCounters]: PeerCounters[K] extends T ? K : never }[keyof PeerCounters];
+/** The fields of `PeerCounters` that hold a number. */
+type Field = { [K in keyof PeerCounters]: PeerCounters[K] extends number ? K : never }[keyof PeerCounters];
 
 /** `label` is the label that holds the peer's id. */
-type Row<T> = readonly [name: string, label: "To" | "From", field: Field<T>, help: string];
+type Row = readonly [name: string, label: "To" | "From", field: Field, help: string];
 
-const COUNTERS: readonly Row<number>[] = [
+const COUNTERS: readonly Row[] = [
   ["peer_sent_bytes_total", "To", "sentBytes", "The total number of bytes sent to peers."],
   ["peer_received_bytes_total", "From", "receivedBytes", "The total number of bytes received from peers."],
   ["peer_sent_failures_total", "To", "sentFailures", "The total number of send failures from peers."],
@@ -46,7 +46,7 @@ const COUNTERS: readonly Row<number>[] = [
   ],
 ];
 
-const GAUGES: readonly Row<number>[] = [
+const GAUGES: readonly Row[] = [
   ["snapshot_send_inflights_total", "To", "snapshotSendInflights", "Total number of inflight snapshot sends"],
   [
     "snapshot_receive_inflights_total",
@@ -56,28 +56,11 @@ const GAUGES: readonly Row<number>[] = [
   ],
 ];
 
-const HISTOGRAMS: readonly Row<PlainHistogram>[] = [
-  ["peer_round_trip_time_seconds", "To", "roundTripSeconds", "Round-Trip-Time histogram between peers"],
-  [
-    "snapshot_send_total_duration_seconds",
-    "To",
-    "snapshotSendSeconds",
-    "Total latency distributions of v3 snapshot sends",
-  ],
-  [
-    "snapshot_receive_total_duration_seconds",
-    "From",
-    "snapshotReceiveSeconds",
-    "Total latency distributions of v3 snapshot receives",
-  ],
-];
-
 export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers: CountedPeers): void {
   const metrics = new Metrics(registry, "etcd_network_");
   const all = (): readonly (readonly [string, PeerCounters])[] =>
     [...peers.getAllCounters()].map(([id, counters]) => [formatId(id), counters]);
-  const byPeer = (field: Field<number>) => (): MetricSample[] =>
-    all().map(([id, counters]) => [id, counters[field]]);
+  const byPeer = (field: Field) => (): MetricSample[] => all().map(([id, counters]) => [id, counters[field]]);
   for (const [name, label, field, help] of COUNTERS)
     metrics.computedCounter(name, help, byPeer(field), [label]);
   for (const [name, label, field, help] of GAUGES) metrics.computedGauge(name, help, byPeer(field), [label]);
@@ -99,8 +82,5 @@ export function registerPeerMetrics(registry: Registry, memberId: NodeId, peers:
     byLink("disconnected"),
     link,
   );
-  for (const [name, label, field, help] of HISTOGRAMS)
-    metrics.computedHistogram(name, help, () =>
-      all().map(([id, counters]) => ({ labels: { [label]: id }, histogram: counters[field] })),
-    );
+  for (const histogram of Object.values(peers.histograms)) registry.registerMetric(histogram);
 }

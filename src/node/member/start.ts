@@ -50,7 +50,8 @@ export interface RunningNode {
  * @throws EnvironmentError if the data directory is unusable; RefusedError if bootstrapping fails.
  */
 export async function startNode(options: NodeStartOptions): Promise<RunningNode> {
-  const data = await openData({ ...options, v3: buildV3Options(options.config, options.tokens) });
+  const v3Options = buildV3Options(options.config, options.tokens, options.metrics.leaseGranted);
+  const data = await openData({ ...options, v3: v3Options });
   try {
     return await runNode(options, data);
   } catch (error) {

@@ -55,7 +55,7 @@ export class Prober {
   #record(roundTripMs: number, remoteMs: number): void {
     const before = this.#smoothedMs ?? roundTripMs;
     this.#smoothedMs = SMOOTHING * before + (1 - SMOOTHING) * roundTripMs;
-    this.#link.counters.roundTripSeconds.add(roundTripMs / 1_000);
+    this.#link.counters.roundTripSeconds.observe(roundTripMs / 1_000);
     const driftMs = Date.now() - roundTripMs / 2 - remoteMs;
     // The peer may have read its clock at any point of the round trip.
     if (Math.abs(driftMs) > DRIFT_WARNING_MS + roundTripMs / 2) {

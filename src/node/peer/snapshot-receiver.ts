@@ -128,7 +128,7 @@ export class SnapshotReceiver {
     }
     sink.deliver(message);
     counters.snapshotReceiveSuccess += 1;
-    counters.snapshotReceiveSeconds.add((performance.now() - startedAt) / 1_000);
+    counters.snapshotReceiveSeconds.observe((performance.now() - startedAt) / 1_000);
     logger.info("received and saved database snapshot", { ...about, "incoming-snapshot-size-bytes": bytes });
     return { status: 204, text: "" };
   }

@@ -85,7 +85,7 @@ export class SnapshotSender {
       const bytes = await this.#transfer(transfer, target.id, m, chunks);
       counters.sentBytes += bytes;
       counters.snapshotSendSuccess += 1;
-      counters.snapshotSendSeconds.add((performance.now() - startedAt) / 1_000);
+      counters.snapshotSendSeconds.observe((performance.now() - startedAt) / 1_000);
       logger.info("sent database snapshot", { ...about, bytes, format: transfer.format });
       if (!this.#isClosed) this.#startGracePeriod(bytes);
     } catch (error) {

@@ -1,17 +1,18 @@
 /**
  * Peer traffic statistics: the JSON of `/v2/stats/self` and `/v2/stats/leader` (etcd `api/v2stats/{server,leader}.go`),
- * and the counters for metrics. Pure: callers pass the time in milliseconds since 1970.
+ * and the counters for metrics. Callers pass the time in milliseconds since 1970.
  */
 
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatGoTime, toGoJsonString } from "#lib/go/json.ts";
 import { formatId } from "#wire/proto/member-id.ts";
-import { PeerCounters } from "./counters.ts";
+import { createPeerHistograms, PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
 
 type State = "StateFollower" | "StateLeader";
 
 export class PeerStats {
+  readonly histograms = createPeerHistograms();
   readonly #id: bigint;
   readonly #name: string;
   readonly #startedMs: number;
@@ -19,7 +20,7 @@ export class PeerStats {
   /** Current and former peers. */
   readonly #counters = new Map<bigint, PeerCounters>();
   /** Unknown senders share one set of counters, because they can invent IDs. */
-  readonly #unknownSenders = new PeerCounters();
+  readonly #unknownSenders = new PeerCounters(this.histograms, formatId(0n));
   readonly #sent = new RateWindow();
   readonly #received = new RateWindow();
   /**
@@ -67,7 +68,7 @@ export class PeerStats {
   addPeer(id: bigint): FollowerStats {
     const follower = new FollowerStats();
     this.#followers.set(formatId(id), follower);
-    if (!this.#counters.has(id)) this.#counters.set(id, new PeerCounters());
+    if (!this.#counters.has(id)) this.#counters.set(id, new PeerCounters(this.histograms, formatId(id)));
     return follower;
   }
 

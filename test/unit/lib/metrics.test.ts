@@ -1,29 +1,6 @@
 import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
 import { Metrics, renderMetrics } from "#lib/metrics.ts";
-import { PlainHistogram } from "#lib/plain-histogram.ts";
-
-test("histogram buckets are cumulative and separate for each label set", async () => {
-  const registry = new Registry();
-  const histogram = new PlainHistogram([1, 2]);
-  for (const value of [1, 1.5, 5]) histogram.add(value);
-  new Metrics(registry).computedHistogram("took", "What it took.", () => [
-    { labels: {}, histogram },
-    { labels: { op: "Put" }, histogram: new PlainHistogram([1]) },
-  ]);
-  expect(await registry.metrics()).toBe(`# HELP took What it took.
-# TYPE took histogram
-took_bucket{le="1"} 1
-took_bucket{le="2"} 2
-took_bucket{le="+Inf"} 3
-took_sum 7.5
-took_count 3
-took_bucket{op="Put",le="1"} 0
-took_bucket{op="Put",le="+Inf"} 0
-took_sum{op="Put"} 0
-took_count{op="Put"} 0
-`);
-});
 
 test("computed metrics show the current values, and forget the series that are gone", async () => {
   const registry = new Registry();

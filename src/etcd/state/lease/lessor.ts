@@ -11,7 +11,6 @@
 import type { Backend } from "#etcd/storage/backend.ts";
 import { Heap } from "#lib/heap.ts";
 import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { decodeLease, encodeLease } from "#wire/proto/gen/lease.ts";
 import type { LeaseCheckpoint } from "#wire/proto/gen/rpc.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -38,6 +37,8 @@ export interface LessorOptions {
   readonly checkpointMs: number | undefined;
   /** Whether checkpoints survive a restart of this member. */
   readonly isCheckpointKept: boolean;
+  /** Reports the TTL of each new lease, in seconds. */
+  readonly onGrant?: (ttl: number) => void;
 }
 
 export type Renewal =
@@ -60,8 +61,6 @@ export class Lessor {
   /** The next checkpoint time of each lease. Insertion order is also time order. */
   readonly #checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
-  /** A histogram of granted TTLs in seconds, with etcd's buckets. */
-  readonly ttls = new PlainHistogram(exponentialBounds(1, 2, 24));
   readonly #counts = { granted: 0, revoked: 0, renewed: 0, expired: 0 };
 
   /** Loads the leases. The keyspace attaches their keys when it restores its index. */
@@ -102,7 +101,7 @@ export class Lessor {
     const lease = new Lease(id, Math.max(ttl, this.#options.minTtl));
     this.#leases.set(id, lease);
     this.#counts.granted += 1;
-    this.ttls.add(lease.ttl);
+    this.#options.onGrant?.(lease.ttl);
     this.#persist(lease);
     if (this.#isPrimary) {
       lease.expiry = now + lease.ttl * SECOND;

@@ -4,10 +4,9 @@
  */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import type { Registry } from "@prometheus-io/client";
+import { exponentialBuckets, type Registry } from "@prometheus-io/client";
 import type { OperationCount } from "#etcd/state/v2store/statistics.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
-import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import { isLearner, type V2Node } from "./v2-node.ts";
 
@@ -27,13 +26,9 @@ export function createApiMetrics(registry: Registry, node: V2Node): ApiMetrics {
   registerStoreMetrics(registry, node);
   registerFileMetrics(metrics);
 
-  // These two metrics change with every request, so they use plain maps instead of the library's label lookup.
-  const received = new Map<string, number>();
-  const durations = new Map<string, PlainHistogram>();
-  metrics.computedCounter(
+  const received = metrics.counter(
     "etcd_http_received_total",
     "Counter of requests received into the system (successfully parsed and authd).",
-    () => received,
     ["method"],
   );
   const failed = metrics.counter(
@@ -41,10 +36,11 @@ export function createApiMetrics(registry: Registry, node: V2Node): ApiMetrics {
     "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.).",
     ["code", "method"],
   );
-  metrics.computedHistogram(
+  const durations = metrics.histogram(
     "etcd_http_successful_duration_seconds",
     "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by method (GET/PUT etc.).",
-    () => [...durations].map(([method, histogram]) => ({ labels: { method }, histogram })),
+    ["method"],
+    exponentialBuckets(0.0005, 2, 13),
   );
   const healthy = metrics.counter(
     "etcd_server_health_success",
@@ -65,11 +61,8 @@ export function createApiMetrics(registry: Registry, node: V2Node): ApiMetrics {
   );
 
   return {
-    countReceived: (method) => void received.set(method, (received.get(method) ?? 0) + 1),
-    recordDuration(method, seconds) {
-      if (!durations.has(method)) durations.set(method, new PlainHistogram(exponentialBounds(0.0005, 2, 13)));
-      durations.get(method)?.add(seconds);
-    },
+    countReceived: (method) => received.inc({ method }),
+    recordDuration: (method, seconds) => durations.observe({ method }, seconds),
     countFailure: (method, status) => failed.labels(String(status), method).inc(),
     countHealthProbe: (isHealthy) => (isHealthy ? healthy : unhealthy).inc(),
     recordHealthCheck(type, name, succeeded) {

@@ -3,46 +3,49 @@
  * presents a version that has them. Source: etcd 3.7 `server/etcdserver/{,txn/,api/v3rpc/}metrics.go`.
  */
 
-import type { Registry } from "@prometheus-io/client";
-import { type LabelledHistogram, Metrics } from "#lib/metrics.ts";
-import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
+import { exponentialBuckets, Histogram, type Registry } from "@prometheus-io/client";
+import { Metrics } from "#lib/metrics.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 
-const BOUNDS = exponentialBounds(0.001, 2, 14);
-const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
+const BUCKETS = exponentialBuckets(0.001, 2, 14);
+const RANGE_BUCKETS = exponentialBuckets(0.0001, 2, 20);
 
 export type WatchWork = "events" | "control" | "progress";
-type ObserveOutcome = (type: string, success: boolean, seconds: number) => void;
 
 export class RequestTimers {
   readonly #node: ApiMemberStatus;
-  readonly #ranges: ObserveOutcome;
-  readonly #requests: ObserveOutcome;
-  readonly #watches: Readonly<Record<WatchWork | "perEvent", PlainHistogram>>;
+  readonly #ranges: Histogram<string>;
+  readonly #requests: Histogram<string>;
+  readonly #watches: Readonly<Record<WatchWork | "perEvent", Histogram<string>>>;
   #cached:
     | { readonly clusterVersion: string | undefined; readonly is36: boolean; readonly is37: boolean }
     | undefined;
 
   constructor(registry: Registry, node: ApiMemberStatus) {
     const metrics = new Metrics(registry);
-    const watch = (name: string, work: string): PlainHistogram => {
-      const histogram = new PlainHistogram(BOUNDS);
-      metrics.computedHistogram(
-        `etcd_debugging_server_watch_send_loop_${name}_seconds`,
-        `The time that a watch stream takes to ${work}.`,
-        () => (this.#presented.is37 ? [{ labels: {}, histogram }] : []),
-      );
-      return histogram;
-    };
+    const watch = (name: string, work: string): Histogram<string> =>
+      new Histogram({
+        name: `etcd_debugging_server_watch_send_loop_${name}_seconds`,
+        help: `The time that a watch stream takes to ${work}.`,
+        buckets: BUCKETS,
+        registers: [registry],
+        // A scrape must notice a new version even if no request has.
+        collect: () => void this.#presented,
+      });
     this.#node = node;
-    this.#ranges = registerOutcomes(
-      metrics,
-      "range",
+    this.#ranges = metrics.histogram(
+      "etcd_server_range_duration_seconds",
       "The time to read a range from the keyspace.",
-      RANGE_BOUNDS,
+      ["success"],
+      RANGE_BUCKETS,
     );
-    this.#requests = registerOutcomes(metrics, "request", "The time to serve a request, by type.", BOUNDS);
+    this.#requests = metrics.histogram(
+      "etcd_server_request_duration_seconds",
+      "The time to serve a request, by type.",
+      ["success", "type"],
+      BUCKETS,
+    );
     this.#watches = {
       events: watch("watch_stream_duration", "send a batch of events"),
       perEvent: watch("watch_stream_duration_per_event", "send one event, averaged over its batch"),
@@ -52,13 +55,13 @@ export class RequestTimers {
   }
 
   timeRange<T>(read: () => T): T {
-    return this.#presented.is36 ? runTimed(this.#ranges, "", read) : read();
+    return this.#presented.is36 ? runTimed(this.#ranges, {}, read) : read();
   }
 
   /** Times a request. @param kind The value of the `type` label, but with a lower-case first letter. */
   timeRequest<T>(kind: string, serve: () => T): T {
     if (!this.#presented.is37) return serve();
-    return runTimed(this.#requests, kind.charAt(0).toUpperCase() + kind.slice(1), serve);
+    return runTimed(this.#requests, { type: kind.charAt(0).toUpperCase() + kind.slice(1) }, serve);
   }
 
   /**
@@ -70,8 +73,8 @@ export class RequestTimers {
     run();
     if (start === undefined) return;
     const seconds = (performance.now() - start) / 1000;
-    this.#watches[work].add(seconds);
-    if (events > 0) this.#watches.perEvent.add(seconds / events);
+    this.#watches[work].observe(seconds);
+    if (events > 0) this.#watches.perEvent.observe(seconds / events);
   }
 
   /**
@@ -82,38 +85,23 @@ export class RequestTimers {
     const { clusterVersion } = this.#node;
     if (this.#cached === undefined || this.#cached.clusterVersion !== clusterVersion) {
       const { serverVersion } = this.#node;
-      this.#cached = {
-        clusterVersion,
-        is36: isVersionAtLeast(serverVersion, "3.6"),
-        is37: isVersionAtLeast(serverVersion, "3.7"),
-      };
+      const is37 = isVersionAtLeast(serverVersion, "3.7");
+      // Before 3.7, these histograms have no series at all.
+      for (const histogram of Object.values(this.#watches)) {
+        if (!is37) histogram.reset();
+        else if (this.#cached?.is37 === false) histogram.zero({});
+      }
+      this.#cached = { clusterVersion, is36: isVersionAtLeast(serverVersion, "3.6"), is37 };
     }
     return this.#cached;
   }
 }
 
-function registerOutcomes(
-  metrics: Metrics,
-  name: string,
-  help: string,
-  bounds: readonly number[],
-): ObserveOutcome {
-  const all = new Map<string, LabelledHistogram>();
-  metrics.computedHistogram(`etcd_server_${name}_duration_seconds`, help, () => all.values());
-  return (type, success, seconds) => {
-    const key = `${type} ${success}`;
-    if (!all.has(key)) {
-      const labels = { success: String(success), ...(type !== "" && { type }) };
-      all.set(key, { labels, histogram: new PlainHistogram(bounds) });
-    }
-    all.get(key)?.histogram.add(seconds);
-  };
-}
-
 /** Times `run` until it returns or throws, or until the promise that it returns has settled. */
-function runTimed<T>(observe: ObserveOutcome, type: string, run: () => T): T {
+function runTimed<T>(histogram: Histogram<string>, labels: { readonly type?: string }, run: () => T): T {
   const start = performance.now();
-  const end = (success: boolean): void => observe(type, success, (performance.now() - start) / 1000);
+  const end = (success: boolean): void =>
+    histogram.observe({ success: String(success), ...labels }, (performance.now() - start) / 1000);
   try {
     const result = run();
     if (result instanceof Promise)

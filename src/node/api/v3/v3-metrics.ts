@@ -15,9 +15,6 @@ export function registerV3Metrics(context: V3Context): void {
   registerGauges(metrics, context);
   registerCounters(metrics, context);
   registerSince36(metrics, context.node);
-  metrics.computedHistogram("debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", () => [
-    { labels: {}, histogram: context.node.machine.lessor.ttls },
-  ]);
 }
 
 /** Source: etcd `server/etcdserver/api/membership/metrics.go`, `server/etcdserver/apply/metrics.go`. */

@@ -112,7 +112,11 @@ async function openMachine(backend: Backend, options: V3Options): Promise<V3Mach
   return step.value;
 }
 
-export function buildV3Options(config: NodeConfig, tokens: AuthTokens): V3Options {
+export function buildV3Options(
+  config: NodeConfig,
+  tokens: AuthTokens,
+  onGrant: (ttl: number) => void,
+): V3Options {
   const { v3, electionMs } = config;
   const cost = isValidBcryptCost(v3.bcryptCost) ? v3.bcryptCost : DEFAULT_COST;
   return {
@@ -121,6 +125,7 @@ export function buildV3Options(config: NodeConfig, tokens: AuthTokens): V3Option
       retryMs: getRequestTimeoutMs(electionMs),
       checkpointMs: v3.leaseCheckpoint ? CHECKPOINT_MS : undefined,
       isCheckpointKept: v3.leaseCheckpointPersist,
+      onGrant,
     },
     auth: { tokens: tokens.simple, hashPassword: (password) => hashPassword(password, cost) },
     quotaBytes: v3.quotaBytes,

@@ -52,7 +52,9 @@ async function queryGateway(
     clientUrl,
   });
   const answers = await replay(readRecording(`gateway-${minor}`), place);
-  const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
+  const text = await (await fetch(`${clientUrl}/metrics`)).text();
+  // The order of labels has no meaning. Go's client writes `le` last, and Node's writes it first.
+  const metrics = text.replaceAll(/\{(le="[^"]+"),(.+)\}/g, "{$2,$1}");
   return {
     // Go's protojson puts a space after commas in some builds.
     gateway: answers.replaceAll(/, (?=["{])/g, ",").replaceAll(/^Content-Length: .*\n/gm, ""),

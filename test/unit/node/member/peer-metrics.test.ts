@@ -16,8 +16,8 @@ test("per-peer metrics have etcd's names and show the values at the time of the 
   counters.receivedBytes = 78;
   counters.disconnected = 2;
   counters.snapshotSendInflights = 1;
-  counters.roundTripSeconds.add(0.00015);
-  counters.roundTripSeconds.add(100);
+  counters.roundTripSeconds.observe(0.00015);
+  counters.roundTripSeconds.observe(100);
   const lines = (await registry.metrics()).split("\n");
   expect(lines).toEqual(
     expect.arrayContaining([
@@ -29,10 +29,10 @@ test("per-peer metrics have etcd's names and show the values at the time of the 
       'etcd_network_disconnected_peers_total{Local="1",Remote="abc"} 2',
       'etcd_network_snapshot_send_inflights_total{To="abc"} 1',
       "# TYPE etcd_network_peer_round_trip_time_seconds histogram",
-      'etcd_network_peer_round_trip_time_seconds_bucket{To="abc",le="0.0001"} 0',
-      'etcd_network_peer_round_trip_time_seconds_bucket{To="abc",le="0.0002"} 1',
-      'etcd_network_peer_round_trip_time_seconds_bucket{To="abc",le="0.0004"} 1',
-      'etcd_network_peer_round_trip_time_seconds_bucket{To="abc",le="+Inf"} 2',
+      'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0001",To="abc"} 0',
+      'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0002",To="abc"} 1',
+      'etcd_network_peer_round_trip_time_seconds_bucket{le="0.0004",To="abc"} 1',
+      'etcd_network_peer_round_trip_time_seconds_bucket{le="+Inf",To="abc"} 2',
       'etcd_network_peer_round_trip_time_seconds_count{To="abc"} 2',
     ]),
   );

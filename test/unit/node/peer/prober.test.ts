@@ -2,6 +2,7 @@ import { createServer } from "node:http";
 import type { Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
+import { readHistogram } from "./support/read-histogram.ts";
 import { listen } from "./support/serve.ts";
 import { openWire, type Wire } from "./support/wire.ts";
 
@@ -34,12 +35,12 @@ const filterLines = (lines: readonly string[], text: string): string[] =>
 
 test("the prober measures the round-trip time every four seconds", async () => {
   const { wire, lines } = await startProbing(() => `{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
-  const { roundTripSeconds } = wire.stats.getCounters(2n);
+  const { roundTrip } = wire.stats.histograms;
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => roundTripSeconds.count).toBe(count);
+    await expect.poll(() => readHistogram(roundTrip, "count", "2")).toBe(count);
   }
-  expect(roundTripSeconds.sum).toBeLessThan(10);
+  expect(await readHistogram(roundTrip, "sum", "2")).toBeLessThan(10);
   expect(filterLines(lines, "prober")).toEqual([]);
 });
 
@@ -48,7 +49,7 @@ test("the prober reuses its connection, and replaces it without a warning when t
   for (const count of [1, 2, 3]) {
     if (count === 3) sockets[1]?.destroy();
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => wire.stats.getCounters(2n).roundTripSeconds.count).toBe(count);
+    await expect.poll(() => readHistogram(wire.stats.histograms.roundTrip, "count", "2")).toBe(count);
   }
   expect(sockets.map((socket) => sockets.indexOf(socket))).toEqual([0, 0, 2]);
   expect(filterLines(lines, "prober")).toEqual([]);
@@ -58,10 +59,10 @@ test("the prober parses Go's timestamps, and logs clock drift once for two probe
   const { wire, lines } = await startProbing(
     () => '{"OK":true,"Now":"2020-01-02T03:04:05.123456789+01:00"}\n',
   );
-  const { roundTripSeconds } = wire.stats.getCounters(2n);
+  const { roundTrip } = wire.stats.histograms;
   for (const count of [1, 2]) {
     vi.advanceTimersByTime(4_000);
-    await expect.poll(() => roundTripSeconds.count).toBe(count);
+    await expect.poll(() => readHistogram(roundTrip, "count", "2")).toBe(count);
   }
   expect(filterLines(lines, "prober found high clock drift")).toHaveLength(1);
 });

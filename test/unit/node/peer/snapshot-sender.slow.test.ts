@@ -5,6 +5,7 @@ import { MessageEncoder } from "#node/peer/streams/message-stream.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { type Message, MessageType, raftMessage } from "#raft/message.ts";
 import { encodeFrame } from "./support/codec.ts";
+import { readHistogram } from "./support/read-histogram.ts";
 import { GOOD, sendRequest } from "./support/request.ts";
 import { listen } from "./support/serve.ts";
 import { openPair, openWire, type Wire, waitForStreams } from "./support/wire.ts";
@@ -36,7 +37,7 @@ test("a snapshot transfer stores the database, delivers the message and reports 
   expect(listDeliveredSnapshots(two)).toEqual([m]);
   expect(one.stats.getCounters(2n)).toMatchObject({ snapshotSendSuccess: 1, snapshotSendInflights: 0 });
   expect(two.stats.getCounters(1n)).toMatchObject({ snapshotReceiveSuccess: 1, snapshotReceiveInflights: 0 });
-  expect(two.stats.getCounters(1n).snapshotReceiveSeconds.count).toBe(1);
+  expect(await readHistogram(two.stats.histograms.snapshotReceive, "count", "1")).toBe(1);
 });
 
 test("the snapshot request starts only when the database's first chunk is ready", async () => {

@@ -326,13 +326,14 @@ test("attaching a key to an unknown lease detaches it from its old one", () => {
 });
 
 test("the lessor counts grants, renewals, expiries and revocations", () => {
-  const lessor = primary();
+  const ttls: number[] = [];
+  const lessor = primary({ ...OPTIONS, onGrant: (ttl) => ttls.push(ttl) });
   for (const id of [1n, 2n, 3n, 4n]) lessor.grant(id, 10, 0);
   for (const id of [1n, 2n, 3n]) lessor.renew(id, 5000);
   lessor.takeExpired(10_000);
   for (const id of [3n, 4n]) lessor.revoke(id);
   expect(lessor.counts).toEqual({ granted: 4, renewed: 3, expired: 1, revoked: 2 });
-  expect(lessor.ttls.sum).toBe(40);
+  expect(ttls).toEqual([10, 10, 10, 10]);
 });
 
 /** Whatever happens, the lessor never reports a lease before it expires, and never withholds one that has expired. */

@@ -28,7 +28,7 @@ test("/metrics reports v2 requests and the node's state under etcd's metric name
     'etcd_http_received_total{method="HEAD"} 1',
     'etcd_http_failed_total{code="404",method="GET"} 1',
     'etcd_http_successful_duration_seconds_count{method="PUT"} 2',
-    'etcd_http_successful_duration_seconds_bucket{method="QGET",le="2.048"} 1',
+    'etcd_http_successful_duration_seconds_bucket{le="2.048",method="QGET"} 1',
     'etcd_debugging_store_writes_total{action="set"} 4',
     'etcd_debugging_store_reads_total{action="getRecursive"} 1',
     "etcd_debugging_store_watchers 0",
@@ -68,6 +68,7 @@ test("the node's Raft, disk and apply metrics are exported under etcd's names", 
   const registry = new Registry();
   const metrics = createNodeMetrics(registry);
   metrics.leaderChanged();
+  metrics.leaseGranted(200);
   metrics.proposalStarted();
   metrics.proposalStarted();
   metrics.proposalEnded();
@@ -101,6 +102,7 @@ test("the node's Raft, disk and apply metrics are exported under etcd's names", 
     "etcd_server_proposals_failed_total 1",
     "etcd_server_slow_apply_total 1",
     "etcd_server_heartbeat_send_failures_total 1",
+    "etcd_debugging_lease_ttl_total_sum 200",
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.004"} 1',
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} 0',
     "etcd_disk_wal_write_bytes_total 120",

@@ -34,6 +34,6 @@ test.for([
   ["LeaseCheckpoint=true,LeaseCheckpointPersist=true", 300_000, true],
 ] as const)("--feature-gates=%s reaches the leases", ([gates, checkpointMs, isCheckpointKept]) => {
   const config = buildNodeConfig(`--feature-gates=${gates}`);
-  const { leases } = buildV3Options(config, { simple: undefined, jwt: undefined });
+  const { leases } = buildV3Options(config, { simple: undefined, jwt: undefined }, () => {});
   expect(leases).toMatchObject({ checkpointMs, isCheckpointKept });
 });
