@@ -163,7 +163,7 @@ const ROOT_USER = "root";
 export async function deriveClientTls(key: TokenKey, purpose: "peer CA" | "client CA"): Promise<ClientTls> {
   const { DerivedAuthority } = await import("../tls/derived-authority.ts");
   const authority = new DerivedAuthority(key, purpose);
-  const identity = authority.issue({ commonName: ROOT_USER, hosts: [], usages: ["client"] });
+  const identity = await authority.issue({ commonName: ROOT_USER, hosts: [], usages: ["client"] });
   const secureContext = loadNodeTls().createSecureContext(identity);
   // Skip the host name check. Every machine can issue a certificate for any host, so the check would only break
   // aliases. An application still cannot pose as a member, because its certificate is not valid for a server.

@@ -138,7 +138,7 @@ async function openPeerFiles(
 async function deriveTls(key: TokenKey, hosts: readonly string[]): Promise<PortTls> {
   const { DerivedAuthority } = await import("../tls/derived-authority.ts");
   const authority = new DerivedAuthority(key, "peer CA");
-  const pems = authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
+  const pems = await authority.issue({ commonName: "quorate agent", hosts, usages: ["server", "client"] });
   // Use TLS 1.3 and ignore the member's cipher suites, which may all be for RSA keys while these keys are ECDSA.
   const material = { ...pems, minVersion: "TLSv1.3" } as const;
   const secureContext = loadNodeTls().createSecureContext(material);

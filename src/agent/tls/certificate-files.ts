@@ -61,7 +61,7 @@ export class CertificateFiles {
   /** Replaces each file atomically. @param period The default is forever. @throws EnvironmentError data_dir */
   async write(key: TokenKey, hosts: CertificateHosts, period?: ValidityPeriod): Promise<void> {
     const folder = this.#folder;
-    const files = this.#issue(key, hosts, period);
+    const files = await this.#issue(key, hosts, period);
     try {
       makeDirectory(folder);
       for (const name of readdirSync(folder))
@@ -76,7 +76,11 @@ export class CertificateFiles {
     }
   }
 
-  #issue(key: TokenKey, hosts: CertificateHosts, period?: ValidityPeriod): ReadonlyMap<string, string> {
+  async #issue(
+    key: TokenKey,
+    hosts: CertificateHosts,
+    period?: ValidityPeriod,
+  ): Promise<ReadonlyMap<string, string>> {
     const paths = getTlsPaths(this.#folder);
     const keys = this.#keys;
     const files = new Map<string, string>();
@@ -84,7 +88,7 @@ export class CertificateFiles {
     // proxy present them on behalf of their callers.
     const member = { organization: "quorate member", usages: ["server", "client"] } as const;
     if (this.#sides.peer) {
-      const peer = new DerivedAuthority(key, "peer CA").issue(
+      const peer = await new DerivedAuthority(key, "peer CA").issue(
         { ...member, hosts: hosts.peer, key: keys.peer },
         period,
       );
@@ -93,8 +97,8 @@ export class CertificateFiles {
     }
     if (this.#sides.client) {
       const authority = new DerivedAuthority(key, "client CA");
-      const server = authority.issue({ ...member, hosts: hosts.server, key: keys.server }, period);
-      const root = authority.issue(
+      const server = await authority.issue({ ...member, hosts: hosts.server, key: keys.server }, period);
+      const root = await authority.issue(
         { commonName: "root", hosts: [], usages: ["client"], key: keys.root },
         period,
       );

@@ -1,11 +1,12 @@
 /**
  * A certificate authority (CA) that every holder of the secret can compute. Each machine signs the CA's certificate for
  * itself, and these certificates work together because their key and subject are equal. The key never reaches a disk.
- * Import this file on demand, because the ASN.1 library is slow to load.
+ * Import this file on demand, because the X.509 library is slow to load.
  */
 import {
   createECDH,
   createPrivateKey,
+  createPublicKey,
   generateKeyPairSync,
   type KeyObject,
   X509Certificate,
@@ -37,35 +38,51 @@ export interface Identity {
  * therefore works with machines that know only the old secret, and with those that know only the new one.
  */
 export class DerivedAuthority {
-  readonly issuer: Issuer;
   readonly #purpose: Purpose;
-  readonly #trusted: readonly X509Certificate[];
-  readonly #crossCertificate: string;
+  readonly #current: CertificateRequest;
+  readonly #previous: CertificateRequest | undefined;
 
   constructor(tokenKey: TokenKey, purpose: Purpose) {
-    const request = describeAuthority(tokenKey, purpose);
-    const previous = tokenKey.previous && selfSign(describeAuthority(tokenKey.previous, purpose));
     this.#purpose = purpose;
-    this.issuer = selfSign(request);
-    this.#trusted = [this.issuer, previous].flatMap((issuer) => issuer?.certificate ?? []);
-    this.#crossCertificate = previous === undefined ? "" : issueCertificate(request, FOREVER, previous);
+    this.#current = describeAuthority(tokenKey, purpose);
+    this.#previous = tokenKey.previous && describeAuthority(tokenKey.previous, purpose);
+  }
+
+  get publicKey(): KeyObject {
+    return createPublicKey(this.#current.key);
+  }
+
+  get #trusted(): readonly CertificateRequest[] {
+    return this.#previous === undefined ? [this.#current] : [this.#current, this.#previous];
+  }
+
+  /** Signs the CA's own certificate. */
+  createIssuer(): Promise<Issuer> {
+    return selfSign(this.#current);
   }
 
   /** Issues a certificate. If the request has no key, a new key is generated. */
-  issue(request: Omit<CertificateRequest, "key"> & { readonly key?: KeyObject }, period = FOREVER): Identity {
+  async issue(
+    request: Omit<CertificateRequest, "key"> & { readonly key?: KeyObject },
+    period = FOREVER,
+  ): Promise<Identity> {
     const key = request.key ?? generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey;
-    return {
-      ca: this.#trusted.join(""),
-      cert: issueCertificate({ ...request, key }, period, this.issuer) + this.#crossCertificate,
-      key: String(key.export({ type: "pkcs8", format: "pem" })),
-    };
+    const issuer = await this.createIssuer();
+    let ca = issuer.certificate.toString();
+    let cert = await issueCertificate({ ...request, key }, period, issuer);
+    if (this.#previous !== undefined) {
+      const previous = await selfSign(this.#previous);
+      ca += previous.certificate.toString();
+      cert += await issueCertificate(this.#current, FOREVER, previous);
+    }
+    return { ca, cert, key: String(key.export({ type: "pkcs8", format: "pem" })) };
   }
 
   /** Whether `authorities` are exactly the CAs that an identity from `issue` trusts. */
   matches(authorities: readonly X509Certificate[]): boolean {
     return (
       authorities.length === this.#trusted.length &&
-      this.#trusted.every(({ publicKey }, at) => authorities[at]?.publicKey.equals(publicKey))
+      this.#trusted.every(({ key }, at) => authorities[at]?.checkPrivateKey(key))
     );
   }
 
@@ -74,7 +91,7 @@ export class DerivedAuthority {
   isFromOtherToken({ issuer = "" }: X509Certificate): boolean {
     return (
       issuer.startsWith(`CN=quorate ${this.#purpose} `) &&
-      !this.#trusted.some(({ subject }) => subject === issuer)
+      !this.#trusted.some(({ commonName }) => issuer === `CN=${commonName}`)
     );
   }
 }
@@ -84,8 +101,9 @@ function describeAuthority(tokenKey: TokenKey, purpose: Purpose): CertificateReq
   return { commonName, hosts: [], usages: "authority", key: toPrivateKey(tokenKey.derive(purpose)) };
 }
 
-function selfSign(request: CertificateRequest): Issuer {
-  return { key: request.key, certificate: new X509Certificate(issueCertificate(request, FOREVER, "self")) };
+async function selfSign(request: CertificateRequest): Promise<Issuer> {
+  const pem = await issueCertificate(request, FOREVER, "self");
+  return { key: request.key, certificate: new X509Certificate(pem) };
 }
 
 function toPrivateKey(seed: Buffer): KeyObject {

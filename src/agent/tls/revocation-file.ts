@@ -21,9 +21,10 @@ export async function writeRevocationFile({ member, revoked, token }: AgentSetti
   const folder = getAgentFolder(member.dataDir);
   const path = join(folder, "revoked.der");
   // etcd only compares serial numbers, so a member with a damaged join URL can sign its list with any key.
-  const { issuer } = new DerivedAuthority(findTokenKey(token) ?? new TokenKey(), "client CA");
-  const certificates = revoked.map((serial) => ({ serialNumber: toPositiveInteger(serial) }));
-  const content = Buffer.from(createRevocationList(issuer, certificates, new Date(), []).der);
+  const authority = new DerivedAuthority(findTokenKey(token) ?? new TokenKey(), "client CA");
+  const certificates = revoked.map((serialNumber) => ({ serialNumber }));
+  const { der } = await createRevocationList(await authority.createIssuer(), certificates, new Date(), []);
+  const content = Buffer.from(der);
   if (isDeepStrictEqual(readSerials(path), parseRevokedSerials({ path, content }))) return path;
   try {
     makeDirectory(folder);
@@ -32,12 +33,6 @@ export async function writeRevocationFile({ member, revoked, token }: AgentSetti
   } catch (error) {
     throw explainDiskError("write the list of revoked certificates", error);
   }
-}
-
-/** Pads hex digits to whole bytes, with a first bit of 0, because DER would read any other number as negative. */
-function toPositiveInteger(serial: string): string {
-  const bytes = serial.length % 2 === 0 ? serial : `0${serial}`;
-  return /^[0-7]/.test(bytes) ? bytes : `00${bytes}`;
 }
 
 function readSerials(path: string): ReadonlySet<bigint> | undefined {

@@ -44,9 +44,12 @@ export interface WrittenCredentials extends TlsFiles {
  * @throws RefusedError target_not_empty, other_cluster, foreign_link or usage before it changes anything;
  * EnvironmentError disk_error, certificate_unwritable.
  */
-export function writeCredentials(key: TokenKey, request: CredentialsRequest): WrittenCredentials {
+export async function writeCredentials(
+  key: TokenKey,
+  request: CredentialsRequest,
+): Promise<WrittenCredentials> {
   try {
-    return issueInto(key, request);
+    return await issueInto(key, request);
   } catch (cause) {
     if (isExpectedError(cause) || !(cause instanceof Error && "syscall" in cause)) throw cause;
     throw new EnvironmentError(
@@ -60,7 +63,7 @@ export function writeCredentials(key: TokenKey, request: CredentialsRequest): Wr
   }
 }
 
-function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentials {
+async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<WrittenCredentials> {
   const { dir, validityMs } = request;
   const files = {
     caFile: resolve(dir, "ca.pem"),
@@ -81,7 +84,7 @@ function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentia
   // Leave out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret.
   const authority = new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
   // Check the signature, because an application that could choose its serial number could escape a revocation.
-  const own = present?.verify(authority.issuer.certificate.publicKey) ? present : undefined;
+  const own = present?.verify(authority.publicKey) ? present : undefined;
   const ownSerial = own?.serialNumber.toLowerCase();
   // A renewal keeps the key, so that an application never reads a certificate and a key that do not match. It then keeps
   // the serial number too, so that revoking the certificate also revokes a thief's older copy.
@@ -89,7 +92,7 @@ function issueInto(key: TokenKey, request: CredentialsRequest): WrittenCredentia
   const keptKey = isRenewal ? readMatchingKey(files.keyFile, own) : undefined;
   const serial = (keptKey && ownSerial) ?? createSerial().toString("hex");
   const notAfter = new Date(Date.now() + validityMs);
-  const identity = authority.issue(
+  const identity = await authority.issue(
     {
       organization: APPLICATION_ORGANIZATION,
       hosts: [],

@@ -88,7 +88,7 @@ export const credentials = defineCommand({
 
     const name = given.has("name") ? values.name : undefined;
     const { validity: validityMs, rekey } = values;
-    const written = writeCredentials(agents.token.key, { dir, name, validityMs, rekey });
+    const written = await writeCredentials(agents.token.key, { dir, name, validityMs, rekey });
     const variables = {
       ...(cluster && { ETCDCTL_ENDPOINTS: listClientUrls(cluster).join(",") }),
       ETCDCTL_CACERT: written.caFile,

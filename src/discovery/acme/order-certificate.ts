@@ -1,5 +1,7 @@
 /** One ACME order with the HTTP-01 challenge (RFC 8555 §7.4, §8.3). */
 
+// oxlint-disable-next-line import/no-unassigned-import -- acme-client's X.509 library needs this polyfill first
+import "reflect-metadata";
 import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";

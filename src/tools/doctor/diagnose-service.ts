@@ -4,7 +4,7 @@ import type { ServerProbe } from "#tools/server-probe.ts";
 import type { ProbeResult } from "#wire/client/probe-connection.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
 import type { About } from "#wire/discovery/about.ts";
-import { readCertificates } from "#wire/pki/authority.ts";
+import { readCertificates } from "#wire/pki/key-pair.ts";
 import { assessServiceFromOutside } from "./assess/outside.ts";
 import type { EndpointFacts } from "./collect/health.ts";
 import { isService, probeFromOutside } from "./collect/outside.ts";

@@ -39,9 +39,9 @@ export class CertificateAccess {
    * Writes `files`, and a script that sets a shell's variables. Call this before the probes.
    * @throws EnvironmentError folder
    */
-  writeClientFiles(authority: DerivedAuthority, plan: Plan): void {
+  async writeClientFiles(authority: DerivedAuthority, plan: Plan): Promise<void> {
     const folder = this.#folder;
-    const identity = authority.issue({ commonName: "root", hosts: [], usages: ["client"] });
+    const identity = await authority.issue({ commonName: "root", hosts: [], usages: ["client"] });
     folder.writeCredential("ca.pem", identity.ca);
     folder.writeCredential("cert.pem", identity.cert);
     folder.writeCredential("key.pem", identity.key);

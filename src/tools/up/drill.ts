@@ -117,10 +117,14 @@ export class Drill extends CertificateAccess {
     this.#backup = backup;
 
     const authority = new DerivedAuthority(new TokenKey(), "client CA");
-    const member = authority.issue({ commonName: "", hosts: ["127.0.0.1"], usages: ["server", "client"] });
+    const member = await authority.issue({
+      commonName: "",
+      hosts: ["127.0.0.1"],
+      usages: ["server", "client"],
+    });
     this.#folder.writeCredential("member.pem", member.cert);
     this.#folder.writeCredential("member-key.pem", member.key);
-    this.writeClientFiles(authority, plan);
+    await this.writeClientFiles(authority, plan);
   }
 
   override getVariables(plan: Plan): Environment {

@@ -22,7 +22,7 @@ import {
   parsePemCertificates,
   parsePemPrivateKey,
 } from "./key-pair.ts";
-import { readCertificateFile, readForeignPkiFile } from "./reloading.ts";
+import { readForeignPkiFile } from "./reloading.ts";
 import { type CrlFile, createRevocationList, parseRevokedSerials } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
@@ -56,24 +56,24 @@ export const getAuthorityFiles = (folder: string) => ({
 });
 
 /** Creates a new CA in `folder`. @throws RefusedError file_exists; EnvironmentError */
-export function createAuthority(
+export async function createAuthority(
   folder: string,
   commonName: string,
   lifetimeMs: number,
   now: Date,
-): Authority {
+): Promise<Authority> {
   const request: Omit<CertificateRequest, "key"> = { commonName, hosts: [], usages: "authority" };
   const { caFile: certFile, keyFile, crlFile } = getAuthorityFiles(folder);
   // Check all files first, so that a rejection does not leave half a CA behind.
   checkFileAbsent(certFile, "keep using this CA, or choose another --dir for a new one");
   for (const file of [keyFile, ...listRevocationFiles({ crlFile })])
     checkFileAbsent(file, "remove it if its CA is no longer in use, or choose another --dir");
-  writePair({ certFile, keyFile }, (key) =>
+  await writePair({ certFile, keyFile }, (key) =>
     issueCertificate({ ...request, key }, computeValidity(now, lifetimeMs), "self"),
   );
   const authority = openAuthority(folder);
   // Write an empty revocation list, so that flags can name the file from the start.
-  revoke(authority, [], now);
+  await revoke(authority, [], now);
   return authority;
 }
 
@@ -106,16 +106,19 @@ export function openAuthority(folder: string): Authority {
 }
 
 /** Writes a new key and certificate. @throws RefusedError file_exists, authority_expired; EnvironmentError */
-export function issuePair(
+export async function issuePair(
   authority: Authority,
   files: KeyPairFiles,
   request: Omit<CertificateRequest, "key">,
   lifetimeMs: number,
   now: Date,
-): void {
+): Promise<void> {
   const dates = computeValidityWithinCa(authority, now, lifetimeMs);
-  writePair(files, (key) => issueCertificate({ ...request, key }, dates, authority) + authority.chain);
-  addDerList(authority, now);
+  await writePair(
+    files,
+    async (key) => (await issueCertificate({ ...request, key }, dates, authority)) + authority.chain,
+  );
+  await addDerList(authority, now);
 }
 
 /**
@@ -123,7 +126,11 @@ export function issuePair(
  * connection sees a mismatched pair.
  * @throws RefusedError not_ours, revoked, authority_expired; EnvironmentError
  */
-export function renewCertificate(authority: Authority, certFile: string, now: Date): X509Certificate {
+export async function renewCertificate(
+  authority: Authority,
+  certFile: string,
+  now: Date,
+): Promise<X509Certificate> {
   const content = readFile(certFile);
   const [certificate, ...others] = parsePemCertificates(certFile, content);
   if (certificate === undefined || !isSignedBy(certificate, authority.certificate)) {
@@ -148,11 +155,11 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
     : computeValidityWithinCa(authority, now, lifetimeMs);
   const chain = isAuthority ? others.map(String).join("") : authority.chain;
   const kept = content.toString("latin1").match(OTHER_PEM_BLOCKS) ?? [];
-  const reissued = reissueCertificate(certificate, dates, authority);
+  const reissued = await reissueCertificate(certificate, dates, authority);
   replaceFile(certFile, reissued + chain + kept.join(""));
   const renewed = new X509Certificate(reissued);
   // The revocation list expires with its CA, so it must be reissued.
-  if (isAuthority) revoke({ ...authority, certificate: renewed }, [], now);
+  if (isAuthority) await revoke({ ...authority, certificate: renewed }, [], now);
   return renewed;
 }
 
@@ -160,7 +167,11 @@ export function renewCertificate(authority: Authority, certFile: string, now: Da
  * Adds certificates to the revocation list for `--client-crl-file`.
  * @throws RefusedError not_ours if the list would have no effect on a certificate; EnvironmentError
  */
-export function revoke(authority: Authority, certificates: readonly X509Certificate[], now: Date): void {
+export async function revoke(
+  authority: Authority,
+  certificates: readonly X509Certificate[],
+  now: Date,
+): Promise<void> {
   const { crlFile: path, caFile } = authority;
   for (const each of certificates) {
     if (isSignedBy(each, authority.certificate) && !each.raw.equals(authority.certificate.raw)) continue;
@@ -173,7 +184,7 @@ export function revoke(authority: Authority, certificates: readonly X509Certific
     );
   }
   const before = readLists(authority);
-  const { der, pem } = createRevocationList(authority, certificates, now, before);
+  const { der, pem } = await createRevocationList(authority, certificates, now, before);
   for (const list of before) replaceFile(list.path, list.path === path ? der : pem);
   if (!existsSync(path)) writeNewFile(path, der, CERTIFICATE_MODE);
 }
@@ -187,8 +198,9 @@ const readLists = (authority: Pick<Authority, "crlFile">): readonly CrlFile[] =>
   listRevocationFiles(authority).map((path) => ({ path, content: readFile(path) }));
 
 /** Creates `crl.der` in a folder that has only `crl.pem`. @throws EnvironmentError */
-export function addDerList(authority: Authority, now: Date): void {
-  if (!existsSync(authority.crlFile) && listRevocationFiles(authority).length > 0) revoke(authority, [], now);
+export async function addDerList(authority: Authority, now: Date): Promise<void> {
+  if (!existsSync(authority.crlFile) && listRevocationFiles(authority).length > 0)
+    await revoke(authority, [], now);
 }
 
 /** Whether the certificate is on one of the folder's revocation lists. @throws EnvironmentError */
@@ -220,9 +232,12 @@ export function listCertificateFiles(folder: string): readonly string[] {
 /** Whether a certificate is self-signed. It verifies the signature instead of only comparing the names. */
 export const isSelfSigned = (certificate: X509Certificate): boolean => isSignedBy(certificate, certificate);
 
-function writePair({ certFile, keyFile }: KeyPairFiles, createCertificate: (key: KeyObject) => string): void {
+async function writePair(
+  { certFile, keyFile }: KeyPairFiles,
+  createCertificate: (key: KeyObject) => Promise<string>,
+): Promise<void> {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  const certificate = createCertificate(privateKey);
+  const certificate = await createCertificate(privateKey);
   for (const file of [certFile, keyFile]) checkFileAbsent(file, "choose another --name, or remove the file");
   writeNewFile(keyFile, String(privateKey.export({ type: "pkcs8", format: "pem" })), KEY_MODE);
   writeNewFile(certFile, certificate, CERTIFICATE_MODE);
@@ -252,9 +267,4 @@ function computeValidityWithinCa(
   }
   const { notBefore, notAfter } = computeValidity(now, lifetimeMs);
   return { notBefore, notAfter: notAfter < validToDate ? notAfter : validToDate };
-}
-
-/** Reads all certificates of a PEM file. @throws EnvironmentError */
-export function readCertificates(path: string): readonly X509Certificate[] {
-  return parsePemCertificates(path, readCertificateFile(path));
 }

@@ -1,47 +1,11 @@
 /** Creates certificates with the names and usages that etcd requires (RFC 5280 §4). Node can only read them. */
+// oxlint-disable-next-line import/no-unassigned-import -- the X.509 library needs this polyfill first
+import "reflect-metadata";
 import { createPublicKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { AsnConvert } from "@peculiar/asn1-schema";
-import {
-  AttributeTypeAndValue,
-  AttributeValue,
-  BasicConstraints,
-  Certificate,
-  ExtendedKeyUsage,
-  Extensions,
-  GeneralName,
-  id_ce_authorityKeyIdentifier,
-  id_ce_basicConstraints,
-  id_ce_extKeyUsage,
-  id_ce_keyUsage,
-  id_ce_subjectAltName,
-  id_ce_subjectKeyIdentifier,
-  id_kp_clientAuth,
-  id_kp_serverAuth,
-  KeyUsage,
-  KeyUsageFlags,
-  Name,
-  RelativeDistinguishedName,
-  SubjectAlternativeName,
-  SubjectKeyIdentifier,
-  SubjectPublicKeyInfo,
-  TBSCertificate,
-  Validity,
-  Version,
-} from "@peculiar/asn1-x509";
+import * as x509 from "@peculiar/x509";
 import { createRenewalSerial, createSerial } from "./serial-number.ts";
-import {
-  buildAuthorityKeyExtension,
-  buildX509Extension,
-  computeKeyId,
-  encodePem,
-  getAlgorithmIdentifier,
-  getIssuerIdentity,
-  type Issuer,
-  parseCertificate,
-  signAsn,
-  toArrayBuffer,
-} from "./signing.ts";
+import { type Issuer, toSigningOptions } from "./signing.ts";
 
 export interface ValidityPeriod {
   readonly notBefore: Date;
@@ -60,108 +24,88 @@ export interface CertificateRequest {
   readonly serial?: string;
 }
 
-const PURPOSES = { server: id_kp_serverAuth, client: id_kp_clientAuth } as const;
+const PURPOSES = { server: x509.ExtendedKeyUsage.serverAuth, client: x509.ExtendedKeyUsage.clientAuth };
 
 /**
  * Issues a certificate and returns it as PEM.
  * @param issuer `self` creates a self-signed certificate.
  */
-export function issueCertificate(
+export async function issueCertificate(
   request: CertificateRequest,
   dates: ValidityPeriod,
   issuer: Issuer | "self",
-): string {
-  const { usages, key } = request;
+): Promise<string> {
+  const { usages, hosts, key } = request;
   const isAuthority = usages === "authority";
-  const spki = createPublicKey(key).export({ type: "spki", format: "der" });
-  const subjectPublicKeyInfo = AsnConvert.parse(toArrayBuffer(spki), SubjectPublicKeyInfo);
-  const usage = isAuthority
-    ? KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign | KeyUsageFlags.digitalSignature
-    : KeyUsageFlags.digitalSignature;
-  const names = request.hosts.map(
-    (host) => new GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }),
-  );
-  const content = new TBSCertificate({
-    subject: buildSubjectName(request),
-    subjectPublicKeyInfo,
-    extensions: new Extensions([
-      buildX509Extension(id_ce_keyUsage, true, new KeyUsage(usage)),
-      buildX509Extension(id_ce_basicConstraints, true, new BasicConstraints({ cA: isAuthority })),
-      buildX509Extension(
-        id_ce_subjectKeyIdentifier,
-        false,
-        new SubjectKeyIdentifier(computeKeyId(subjectPublicKeyInfo)),
-      ),
-      ...(isAuthority
-        ? []
-        : [
-            buildX509Extension(
-              id_ce_extKeyUsage,
-              false,
-              new ExtendedKeyUsage(usages.map((each) => PURPOSES[each])),
-            ),
-          ]),
-      ...(names.length === 0
-        ? []
-        : [buildX509Extension(id_ce_subjectAltName, false, new SubjectAlternativeName(names))]),
-    ]),
+  const subject = buildSubject(request);
+  const publicKey = new x509.PublicKey(createPublicKey(key).export({ type: "spki", format: "der" }));
+  const { keyCertSign, cRLSign, digitalSignature } = x509.KeyUsageFlags;
+  const extensions: x509.Extension[] = [
+    // oxlint-disable-next-line typescript/no-unsafe-enum-assignment -- the enum holds bit flags
+    new x509.KeyUsagesExtension(digitalSignature | (isAuthority ? keyCertSign | cRLSign : 0), true),
+    new x509.BasicConstraintsExtension(isAuthority, undefined, true),
+    await x509.SubjectKeyIdentifierExtension.create(publicKey),
+  ];
+  if (!isAuthority) extensions.push(new x509.ExtendedKeyUsageExtension(usages.map((each) => PURPOSES[each])));
+  const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
+  if (names.length > 0) extensions.push(new x509.SubjectAlternativeNameExtension(names));
+  const signer =
+    issuer === "self"
+      ? { name: subject, keyId: await x509.AuthorityKeyIdentifierExtension.create(publicKey) }
+      : await identifyIssuer(issuer);
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...dates,
+    ...toSigningOptions(issuer === "self" ? key : issuer.key),
+    serialNumber: request.serial ?? createSerial().toString("hex"),
+    issuer: signer.name,
+    subject,
+    publicKey,
+    extensions: [...extensions, signer.keyId],
   });
-  const serial = request.serial === undefined ? createSerial() : Buffer.from(request.serial, "hex");
-  return signCertificate(content, serial, dates, issuer === "self" ? key : issuer);
+  return `${certificate.toString("pem")}\n`;
 }
 
 /** Reissues a certificate for the same key, with new dates and the next serial number. @returns PEM. */
-export function reissueCertificate(
-  certificate: X509Certificate,
+export async function reissueCertificate(
+  { raw, serialNumber }: X509Certificate,
   dates: ValidityPeriod,
   issuer: Issuer,
-): string {
-  const serial = createRenewalSerial(certificate.serialNumber);
-  return signCertificate(parseCertificate(certificate).tbsCertificate, serial, dates, issuer);
+): Promise<string> {
+  const { subjectName, publicKey, extensions } = new x509.X509Certificate(raw);
+  const { name, keyId } = await identifyIssuer(issuer);
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...dates,
+    ...toSigningOptions(issuer.key),
+    serialNumber: createRenewalSerial(serialNumber).toString("hex"),
+    issuer: name,
+    subject: subjectName,
+    publicKey,
+    extensions: [...extensions.filter(({ type }) => type !== keyId.type), keyId],
+  });
+  return `${certificate.toString("pem")}\n`;
 }
 
 /**
- * Signs a certificate and returns it as PEM.
- * @param issuer A bare key creates a self-signed certificate.
+ * Returns the name and the key identifier by which a signed object refers to its issuer. Another tool may have computed
+ * a CA's identifier differently, so the one in its certificate takes precedence (RFC 5280 §4.2.1.2).
  */
-function signCertificate(
-  content: TBSCertificate,
-  serial: Buffer,
-  { notBefore, notAfter }: ValidityPeriod,
-  issuer: Issuer | KeyObject,
-): string {
-  const { subject, subjectPublicKeyInfo, extensions = [] } = content;
-  const key = "certificate" in issuer ? issuer.key : issuer;
-  const identity =
-    "certificate" in issuer
-      ? getIssuerIdentity(issuer.certificate)
-      : { name: subject, keyId: computeKeyId(subjectPublicKeyInfo) };
-  const signatureAlgorithm = getAlgorithmIdentifier(key);
-  const tbsCertificate = new TBSCertificate({
-    version: Version.v3,
-    serialNumber: toArrayBuffer(serial),
-    signature: signatureAlgorithm,
-    issuer: identity.name,
-    validity: new Validity({ notBefore, notAfter }),
-    subject,
-    subjectPublicKeyInfo,
-    extensions: new Extensions([
-      ...extensions.filter(({ extnID }) => extnID !== id_ce_authorityKeyIdentifier),
-      buildAuthorityKeyExtension(identity),
-    ]),
-  });
-  const signatureValue = signAsn(tbsCertificate, key);
-  return encodePem("CERTIFICATE", new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }));
+export async function identifyIssuer({
+  certificate,
+}: Issuer): Promise<{ readonly name: x509.Name; readonly keyId: x509.Extension }> {
+  const parsed = new x509.X509Certificate(certificate.raw);
+  const { keyId } =
+    parsed.getExtension(x509.SubjectKeyIdentifierExtension) ??
+    (await x509.SubjectKeyIdentifierExtension.create(parsed.publicKey));
+  return { name: parsed.subjectName, keyId: new x509.AuthorityKeyIdentifierExtension(keyId) };
 }
 
-function buildSubjectName({ organization, commonName }: CertificateRequest): Name {
-  const part = (type: string, utf8String: string | undefined): RelativeDistinguishedName[] =>
-    utf8String === undefined
-      ? []
-      : [
-          new RelativeDistinguishedName([
-            new AttributeTypeAndValue({ type, value: new AttributeValue({ utf8String }) }),
-          ]),
-        ];
-  return new Name([...part("2.5.4.10", organization), ...part("2.5.4.3", commonName)]);
+/**
+ * The library would prefer PrintableString. Go compares an issuer's name byte for byte, so etcd would then reject the
+ * certificates of machines that derive the same CA with an earlier version.
+ */
+function buildSubject({ organization, commonName }: CertificateRequest): x509.Name {
+  return new x509.Name([
+    ...(organization === undefined ? [] : [{ O: [{ utf8String: organization }] }]),
+    ...(commonName === undefined ? [] : [{ CN: [{ utf8String: commonName }] }]),
+  ]);
 }

@@ -2,13 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import {
-  getAuthorityFiles,
-  isRevoked,
-  isSelfSigned,
-  listRevocationFiles,
-  readCertificates,
-} from "./authority.ts";
+import { getAuthorityFiles, isRevoked, isSelfSigned, listRevocationFiles } from "./authority.ts";
 import {
   type CertificateFault,
   type ExpectedUse,
@@ -16,7 +10,13 @@ import {
   listCertificatePurposes,
 } from "./certificate-faults.ts";
 import { listCertificateNames } from "./certificate-names.ts";
-import { findMissingIssuer, formatDistinguishedName, isSignedBy, parsePemPrivateKey } from "./key-pair.ts";
+import {
+  findMissingIssuer,
+  formatDistinguishedName,
+  isSignedBy,
+  parsePemPrivateKey,
+  readCertificates,
+} from "./key-pair.ts";
 import { readCertificateFile } from "./reloading.ts";
 
 export interface CertificateReport {

@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { getErrorMessage } from "#lib/errors.ts";
 import type { Logger } from "#lib/log/logger.ts";
-import { unusableFileError } from "./reloading.ts";
+import { readCertificateFile, unusableFileError } from "./reloading.ts";
 
 /** The contents of the two files, in PEM. */
 export interface KeyPair {
@@ -86,4 +86,9 @@ function warnIfOutsideValidity(
     "not-before": validFromDate.toISOString(),
     "not-after": validToDate.toISOString(),
   });
+}
+
+/** Reads all certificates of a PEM file. @throws EnvironmentError */
+export function readCertificates(path: string): readonly X509Certificate[] {
+  return parsePemCertificates(path, readCertificateFile(path));
 }

@@ -1,34 +1,19 @@
 /** Reads and writes certificate revocation lists (RFC 5280 §5), which Node has no API for. */
+// oxlint-disable-next-line import/no-unassigned-import -- the X.509 library needs this polyfill first
+import "reflect-metadata";
 import type { X509Certificate } from "node:crypto";
-import { AsnConvert } from "@peculiar/asn1-schema";
-import {
-  CertificateList,
-  CRLNumber,
-  id_ce_cRLNumber,
-  RevokedCertificate,
-  TBSCertList,
-  Time,
-  Version,
-} from "@peculiar/asn1-x509";
+import * as x509 from "@peculiar/x509";
 import { getErrorMessage } from "#lib/errors.ts";
+import { identifyIssuer } from "./certificate.ts";
 import { unusableFileError } from "./reloading.ts";
 import { listSerialsUpTo } from "./serial-number.ts";
-import {
-  buildAuthorityKeyExtension,
-  buildX509Extension,
-  encodePem,
-  getAlgorithmIdentifier,
-  getIssuerIdentity,
-  type Issuer,
-  signAsn,
-  toArrayBuffer,
-} from "./signing.ts";
+import { type Issuer, toSigningOptions } from "./signing.ts";
 
 /** The limit on ASN.1 values, about five per certificate. It is generous because the operator supplies the file. */
 const NODES_MAX = 10_000_000;
 const LIST_BYTES_MAX = 256 * 1024 * 1024;
-
-const PEM = /-----BEGIN [^-]+-----([^-]+)-----END/;
+const CRL_NUMBER_OID = "2.5.29.20";
+const INTEGER_TAG = 2;
 
 export interface CrlFile {
   readonly path: string;
@@ -38,16 +23,10 @@ export interface CrlFile {
 
 /** Returns the serial numbers on a revocation list. @throws EnvironmentError if the file is not such a list. */
 export function parseRevokedSerials(list: CrlFile): ReadonlySet<bigint> {
-  return collectSerials(parseRevokedEntries(list));
+  return new Set(parseRevokedEntries(list).map(getSerial));
 }
 
-const parseSerial = (hex: string): bigint => BigInt(`0x${hex}`);
-
-const getEntrySerial = ({ userCertificate }: RevokedCertificate): bigint =>
-  parseSerial(Buffer.from(userCertificate).toString("hex"));
-
-const collectSerials = (revoked: readonly RevokedCertificate[]): ReadonlySet<bigint> =>
-  new Set(revoked.map(getEntrySerial));
+const getSerial = ({ serialNumber }: x509.X509CrlEntryParams): bigint => BigInt(`0x${serialNumber}`);
 
 /**
  * Creates a revocation list that is valid as long as its issuer. etcd ignores the dates, but OpenSSL rejects all
@@ -56,50 +35,47 @@ const collectSerials = (revoked: readonly RevokedCertificate[]): ReadonlySet<big
  * @param before The existing lists, whose entries are kept.
  * @throws EnvironmentError if one of the existing lists is invalid.
  */
-export function createRevocationList(
+export async function createRevocationList(
   issuer: Issuer,
   certificates: readonly Pick<X509Certificate, "serialNumber">[],
   now: Date,
   before: readonly CrlFile[],
-): { readonly der: Uint8Array; readonly pem: string } {
-  const known = [
-    ...new Map(before.flatMap(parseRevokedEntries).map((entry) => [getEntrySerial(entry), entry])).values(),
-  ];
-  const listed = collectSerials(known);
-  const added = [...new Set(certificates.flatMap(({ serialNumber }) => listSerialsUpTo(serialNumber)))]
-    .filter((serial) => !listed.has(parseSerial(serial)))
-    .map((serial) => {
-      const userCertificate = toArrayBuffer(Buffer.from(serial, "hex"));
-      return new RevokedCertificate({ userCertificate, revocationDate: new Time(now) });
-    });
-  const revoked = [...known, ...added];
-  const identity = getIssuerIdentity(issuer.certificate);
-  const signatureAlgorithm = getAlgorithmIdentifier(issuer.key);
-  const tbsCertList = new TBSCertList({
-    version: Version.v2,
-    signature: signatureAlgorithm,
-    issuer: identity.name,
-    thisUpdate: new Time(now),
-    nextUpdate: new Time(issuer.certificate.validToDate),
-    // The field must be absent rather than empty.
-    ...(revoked.length === 0 ? {} : { revokedCertificates: revoked }),
-    crlExtensions: [
-      buildAuthorityKeyExtension(identity),
-      buildX509Extension(id_ce_cRLNumber, false, new CRLNumber(now.getTime())),
-    ],
+): Promise<{ readonly der: Uint8Array; readonly pem: string }> {
+  const added = certificates
+    .flatMap(({ serialNumber }) => listSerialsUpTo(serialNumber))
+    .map((serialNumber) => ({ serialNumber, revocationDate: now }));
+  const bySerial = Map.groupBy([...before.flatMap(parseRevokedEntries), ...added], getSerial);
+  const { name, keyId } = await identifyIssuer(issuer);
+  const { rawData } = await x509.X509CrlGenerator.create({
+    ...toSigningOptions(issuer.key),
+    issuer: name,
+    thisUpdate: now,
+    nextUpdate: issuer.certificate.validToDate,
+    extensions: [keyId, buildListNumber(now)],
+    entries: [...bySerial.values()].flatMap((entries) => entries.slice(0, 1)),
   });
-  const signature = signAsn(tbsCertList, issuer.key);
-  const list = new CertificateList({ tbsCertList, signatureAlgorithm, signature });
-  return { der: new Uint8Array(AsnConvert.serialize(list)), pem: encodePem("X509 CRL", list) };
+  // The library's own label is "CRL", which neither OpenSSL nor Go reads.
+  return { der: new Uint8Array(rawData), pem: `${x509.PemConverter.encode(rawData, "X509 CRL")}\n` };
 }
 
-function parseRevokedEntries({ path, content }: CrlFile): readonly RevokedCertificate[] {
-  const [, base64] = PEM.exec(content.toString("latin1")) ?? [];
-  const der = base64 === undefined ? content : Buffer.from(base64, "base64");
+/** Each list needs a higher number than the last (RFC 5280 §5.2.3). The library has no class for this extension. */
+function buildListNumber(now: Date): x509.Extension {
+  const hex = now.getTime().toString(16);
+  // DER reads a number as negative if its first bit is set.
+  const padding = hex.length % 2 === 1 ? "0" : /^[0-7]/.test(hex) ? "" : "00";
+  const number = Buffer.from(padding + hex, "hex");
+  return new x509.Extension(CRL_NUMBER_OID, false, Uint8Array.of(INTEGER_TAG, number.length, ...number));
+}
+
+function parseRevokedEntries({ path, content }: CrlFile): readonly x509.X509CrlEntryParams[] {
   const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };
   try {
-    const { tbsCertList } = AsnConvert.parse(toArrayBuffer(der), CertificateList, { berOptions });
-    return tbsCertList.revokedCertificates ?? [];
+    const { entries } = new x509.X509Crl(content, { berOptions });
+    return entries.map(({ serialNumber, revocationDate, extensions }) => ({
+      serialNumber,
+      revocationDate,
+      extensions,
+    }));
   } catch (error) {
     const problem = `expected a certificate revocation list (PEM or DER): ${getErrorMessage(error)}`;
     throw unusableFileError(path, problem, error);

@@ -15,7 +15,7 @@ export async function openRevocations(
   crlFile: string,
   logger: Logger,
 ): Promise<Reloading<ReadonlySet<bigint>>> {
-  // The ASN.1 library is slow to load.
+  // The X.509 library is slow to load.
   const { parseRevokedSerials: revokedSerials } = await import("./revocation-list.ts");
   return loadWithReload(
     [crlFile],

@@ -34,9 +34,9 @@ export async function ensureSelfSigned(
   logger.warn("automatically generate certificates", { "certificate-validity-bound-not-after": notAfter });
   // etcd uses P-521, but browsers do not support it and could not open the node's pages.
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  // The ASN.1 library is slow to load.
+  // The X.509 library is slow to load.
   const { issueCertificate } = await import("./certificate.ts");
-  const certificate = issueCertificate(
+  const certificate = await issueCertificate(
     {
       organization: "etcd",
       hosts: hosts.filter((host) => host !== ""),

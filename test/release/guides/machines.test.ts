@@ -129,7 +129,7 @@ async function tryEveryPort(
   for (const [age, joinUrl] of Object.entries(joinUrls)) {
     for (const side of ["client", "peer"] as const) {
       const authority = new DerivedAuthority(requireJoinUrl(joinUrl).key, `${side} CA`);
-      const { cert, key } = authority.issue({
+      const { cert, key } = await authority.issue({
         commonName: "root",
         hosts: [CLIENT_ADDRESS],
         usages: ["client"],

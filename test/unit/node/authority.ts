@@ -5,12 +5,12 @@ import type { TlsFiles } from "#wire/pki/tls.ts";
 
 const DAY_MS = 86_400_000;
 
-export function createTestAuthority() {
+export async function createTestAuthority() {
   const folder = createTemporaryFolder();
-  const authority = createAuthority(folder, "test authority", 2 * DAY_MS, new Date());
-  const issue = (commonName: string, host = "127.0.0.1"): TlsFiles => {
+  const authority = await createAuthority(folder, "test authority", 2 * DAY_MS, new Date());
+  const issue = async (commonName: string, host = "127.0.0.1"): Promise<TlsFiles> => {
     const files = getKeyPairFiles(folder, commonName);
-    issuePair(
+    await issuePair(
       authority,
       files,
       { commonName, hosts: [host], usages: ["server", "client"] },

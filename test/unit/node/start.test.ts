@@ -11,8 +11,9 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
 import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { type MemberRequest, requestMember } from "#wire/client/http-client.ts";
-import { readCertificates, revoke } from "#wire/pki/authority.ts";
+import { revoke } from "#wire/pki/authority.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
+import { readCertificates } from "#wire/pki/key-pair.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { Auth, Cluster, KV, Lease, newAuthUserAddRequest, newPutRequest } from "#wire/proto/gen/rpc.ts";
 import { createTestAuthority, listTlsFlags } from "./authority.ts";
@@ -163,18 +164,18 @@ test("an auth token expires when it has not been used for --auth-token-ttl", asy
 });
 
 test("the client and metrics listeners follow the client TLS flags, and the peer listener follows the peer flags", async () => {
-  const clients = createTestAuthority();
+  const clients = await createTestAuthority();
   const callers = {
-    app: clients.issue("app", "app.test"),
-    revoked: clients.issue("revoked", "app.test"),
-    otherHost: clients.issue("other", "other.test"),
-    peer: createTestAuthority().issue("peer"),
+    app: await clients.issue("app", "app.test"),
+    revoked: await clients.issue("revoked", "app.test"),
+    otherHost: await clients.issue("other", "other.test"),
+    peer: await (await createTestAuthority()).issue("peer"),
   };
-  revoke(clients.authority, readCertificates(callers.revoked.certFile), new Date());
+  await revoke(clients.authority, readCertificates(callers.revoked.certFile), new Date());
   const urls = { client: await reserveUrl("https"), peer: await reserveUrl("https") };
   const metricsUrl = await reserveUrl("https");
   const flags = [
-    ...listTlsFlags("--", clients.issue("server")),
+    ...listTlsFlags("--", await clients.issue("server")),
     ...listTlsFlags("--peer-", callers.peer),
     `--client-crl-file=${clients.authority.crlFile}`,
     "--client-cert-allowed-hostname=app.test",
@@ -202,7 +203,7 @@ test("the client and metrics listeners follow the client TLS flags, and the peer
 test.for([true, false])(
   "a certificate logs its user in to both APIs only with --client-cert-auth (%s)",
   async (isOn) => {
-    const root = createTestAuthority().issue("root");
+    const root = await (await createTestAuthority()).issue("root");
     const flags = [...listTlsFlags("--", root), `--client-cert-auth=${isOn}`, "--enable-v2"];
     const { url } = await start(flags, { client: await reserveUrl("https") });
     await send(url, "/v2/auth/users/root", { method: "PUT", body: '{"user":"root","password":"r"}' }, root);
@@ -218,7 +219,10 @@ test.for([true, false])(
 );
 
 test("a member uses its peer certificate to join, to forward lease requests and to fetch reports", async () => {
-  const flags = [...listTlsFlags("--peer-", createTestAuthority().issue("peer")), LONG_ELECTION_TIMEOUT];
+  const flags = [
+    ...listTlsFlags("--peer-", await (await createTestAuthority()).issue("peer")),
+    LONG_ELECTION_TIMEOUT,
+  ];
   const first = await reserveUrl("https");
   const second = await reserveUrl("https");
   const leader = openClient((await start(flags, { peer: first })).url);

@@ -8,15 +8,10 @@ import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import {
-  type Authority,
-  getKeyPairFiles,
-  issuePair,
-  openAuthority,
-  readCertificates,
-} from "#wire/pki/authority.ts";
+import { type Authority, getKeyPairFiles, issuePair, openAuthority } from "#wire/pki/authority.ts";
 import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
 import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
+import { readCertificates } from "#wire/pki/key-pair.ts";
 
 export const DIR = text("directory for the CA and its certificates", "pki", "DIR");
 
@@ -140,7 +135,7 @@ ${explanation}`,
     examples: [
       `quorate pki ${kind} --name ${needsHosts ? "infra1 --hosts infra1.example.com,10.0.1.11" : "root"}`,
     ],
-    run({ hosts, discoverySrv, name: given, validity, dir }) {
+    async run({ hosts, discoverySrv, name: given, validity, dir }) {
       const name = given === "" ? (hosts[0] ?? "") : given;
       // Peers accept a connection from the address behind this name, so the member can move without a new certificate.
       const ownNames =
@@ -155,7 +150,7 @@ ${explanation}`,
       // etcdctl checks the SRV target, or the domain itself with --insecure-discovery=false.
       const srvHosts = discoverySrv === "" ? [] : [discoverySrv, `*.${discoverySrv}`];
       const all = [...new Set([...hosts, ...ownNames, ...srvHosts, ...always])];
-      issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
+      await issuePair(authority, files, { commonName: name, hosts: all, usages }, validity, new Date());
       const [made] = readCertificates(files.certFile);
       const until = made === undefined ? "" : `, valid until ${formatUtcDay(made.validToDate)}`;
       printNote(`created ${files.certFile} for ${all.length === 0 ? name : all.join(", ")}${until}`);

@@ -4,14 +4,9 @@ import { defineCommand, printNote } from "#cli/support/command.ts";
 import { defineCommandGroup } from "#cli/support/command-group.ts";
 import { UsageError } from "#lib/errors.ts";
 import { duration, text, withoutVariable } from "#lib/flags/flags.ts";
-import {
-  createAuthority,
-  listRevocationFiles,
-  openAuthority,
-  readCertificates,
-  revoke,
-} from "#wire/pki/authority.ts";
+import { createAuthority, listRevocationFiles, openAuthority, revoke } from "#wire/pki/authority.ts";
 import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
+import { readCertificates } from "#wire/pki/key-pair.ts";
 import { pkiInspect } from "./inspect.ts";
 import { DIR, pkiClient, pkiPeer, pkiServer } from "./issue.ts";
 import { pkiRenew } from "./renew.ts";
@@ -39,8 +34,8 @@ const pkiInit = defineCommand({
   flags: INIT_FLAGS,
   help: INIT_HELP,
   examples: ["quorate pki init", "# Create a second CA, for the peers\nquorate pki init --dir peers"],
-  run({ dir, name, validity }) {
-    const { caFile, certificate } = createAuthority(dir, name, validity, new Date());
+  async run({ dir, name, validity }) {
+    const { caFile, certificate } = await createAuthority(dir, name, validity, new Date());
     printNote(
       `created CA ${caFile}, valid until ${formatUtcDay(certificate.validToDate)}; keep ${dir}/ca.key secret`,
     );
@@ -62,12 +57,12 @@ const pkiRevoke = defineCommand({
   help: REVOKE_HELP,
   examples: ["quorate pki revoke pki/alice-client.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
-  run({ dir }, files) {
+  async run({ dir }, files) {
     if (files.length === 0)
       throw new UsageError("missing FILE", { advice: "usage: quorate pki revoke FILE…" });
     const authority = openAuthority(dir);
     // Any further certificates in a file are the issuers of the first.
-    revoke(
+    await revoke(
       authority,
       files.flatMap((file) => readCertificates(file).slice(0, 1)),
       new Date(),

@@ -8,11 +8,10 @@ import {
   isRevoked,
   listCertificateFiles,
   openAuthority,
-  readCertificates,
   renewCertificate,
 } from "#wire/pki/authority.ts";
 import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
-import { isSignedBy } from "#wire/pki/key-pair.ts";
+import { isSignedBy, readCertificates } from "#wire/pki/key-pair.ts";
 import { DIR } from "./issue.ts";
 
 const FLAGS = {
@@ -41,10 +40,10 @@ export const pkiRenew = defineCommand({
   help: HELP,
   examples: ["quorate pki renew --within 60d", "quorate pki renew pki/infra1-server.pem"],
   argumentsMax: Number.POSITIVE_INFINITY,
-  run({ dir, within }, named) {
+  async run({ dir, within }, named) {
     const now = new Date();
     const authority = openAuthority(dir);
-    addDerList(authority, now);
+    await addDerList(authority, now);
     const isDue = (file: string): boolean => {
       const [certificate] = readCertificates(file);
       return (
@@ -58,7 +57,7 @@ export const pkiRenew = defineCommand({
     if (files.length === 0) printNote(`nothing to renew in ${dir}`);
     for (const file of files) {
       // Reopen the authority, because the previous file may have been its own certificate.
-      const { validToDate } = renewCertificate(openAuthority(dir), file, now);
+      const { validToDate } = await renewCertificate(openAuthority(dir), file, now);
       printNote(`${file} is valid until ${formatUtcDay(validToDate)}`);
     }
     return 0;

@@ -41,7 +41,7 @@ export class SignedAccess extends CertificateAccess implements LocalClusterAcces
     }
     const { text, url, key } = loadJoinUrl(folder, plan);
     this.#joinUrl = text;
-    this.writeClientFiles(new DerivedAuthority(key, "client CA"), plan);
+    await this.writeClientFiles(new DerivedAuthority(key, "client CA"), plan);
     return url;
   }
 

@@ -17,10 +17,15 @@ import { createNewSecret, type Secrets } from "./secrets.ts";
 const PORTS = [2379, 2380, 2384];
 
 /** Issues a certificate as anybody who has the secret could, and returns its folder. */
-function forge(lab: Lab, host: Host, joinUrl: string, purpose: "peer CA" | "client CA"): string {
+async function forge(
+  lab: Lab,
+  host: Host,
+  joinUrl: string,
+  purpose: "peer CA" | "client CA",
+): Promise<string> {
   const authority = new DerivedAuthority(requireJoinUrl(joinUrl).key, purpose);
   const hosts = ["127.0.0.1", host.address];
-  const { cert, key } = authority.issue({ commonName: "root", hosts, usages: ["client"] });
+  const { cert, key } = await authority.issue({ commonName: "root", hosts, usages: ["client"] });
   const folder = join(lab.dir, purpose);
   mkdirSync(folder);
   writeFileSync(join(folder, "cert.pem"), cert);
@@ -57,8 +62,8 @@ test.for(selectPrograms("etcd 3.6", "etcd 3.5", "etcd 3.4", "etcd 3.7", "quorate
     const intruders = [
       undefined,
       "old-app",
-      forge(lab, m1, fleet.joinUrl, "client CA"),
-      forge(lab, m1, fleet.joinUrl, "peer CA"),
+      await forge(lab, m1, fleet.joinUrl, "client CA"),
+      await forge(lab, m1, fleet.joinUrl, "peer CA"),
     ];
     const tryIntruders = () => Promise.all(intruders.map((folder) => listOpenPorts(lab, m1, folder)));
 

@@ -12,8 +12,8 @@ import { TokenKey } from "#wire/signed/token-key.ts";
 const KEY = new TokenKey();
 const HOUR_MS = 3_600_000;
 
-function write(dir: string, name?: string, tokenKey = KEY, rekey = false) {
-  const files = writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS, rekey });
+async function write(dir: string, name?: string, tokenKey = KEY, rekey = false) {
+  const files = await writeCredentials(tokenKey, { dir, name, validityMs: HOUR_MS, rekey });
   const [ca = "", cert = "", key = ""] = [files.caFile, files.certFile, files.keyFile].map((file) =>
     readFileSync(file, "utf8"),
   );
@@ -23,8 +23,8 @@ function write(dir: string, name?: string, tokenKey = KEY, rekey = false) {
   return { ...files, ca, cert, key, certificate };
 }
 
-test("an application's certificate is only for a client, is backdated, expires, and has a private key file", () => {
-  const { certificate, keyFile } = write(createTemporaryFolder(), "app");
+test("an application's certificate is only for a client, is backdated, expires, and has a private key file", async () => {
+  const { certificate, keyFile } = await write(createTemporaryFolder(), "app");
   expect(certificate).toMatchObject({
     ca: false,
     keyUsage: ["1.3.6.1.5.5.7.3.2"],
@@ -35,33 +35,33 @@ test("an application's certificate is only for a client, is backdated, expires, 
   expect(statSync(keyFile).mode & 0o777).toBe(0o600);
 });
 
-test("a renewal keeps the key, unless the key was deleted", () => {
+test("a renewal keeps the key, unless the key was deleted", async () => {
   const dir = createTemporaryFolder();
-  const first = write(dir, "app");
-  const second = write(dir, "app");
+  const first = await write(dir, "app");
+  const second = await write(dir, "app");
   expect(second.certificate.subject).toContain("CN=app");
   expect(second.key).toBe(first.key);
   expect(second.cert).not.toBe(first.cert);
   rmSync(first.keyFile);
-  expect(write(dir, "app").key).not.toBe(first.key);
+  expect((await write(dir, "app")).key).not.toBe(first.key);
 });
 
-test("a renewal keeps the serial number, and a new key gets another one", () => {
+test("a renewal keeps the serial number, and a new key gets another one", async () => {
   const dir = createTemporaryFolder();
-  const first = write(dir, "app");
+  const first = await write(dir, "app");
   expect(first.serial).toBe(first.certificate.serialNumber.toLowerCase());
-  const renewed = write(dir, "app");
+  const renewed = await write(dir, "app");
   expect(renewed.certificate.serialNumber).toBe(first.certificate.serialNumber);
   expect(renewed.replacedSerial).toBeUndefined();
-  const rekeyed = write(dir, "app", KEY, true);
+  const rekeyed = await write(dir, "app", KEY, true);
   expect(rekeyed.key).not.toBe(first.key);
   expect(rekeyed.certificate.serialNumber).not.toBe(first.certificate.serialNumber);
   expect(rekeyed.replacedSerial).toBe(first.serial);
 });
 
-test("a renewal never takes the serial number from a certificate that the cluster's CA has not signed", () => {
+test("a renewal never takes the serial number from a certificate that the cluster's CA has not signed", async () => {
   const dir = createTemporaryFolder();
-  const { certFile, certificate, key } = write(dir, "app");
+  const { certFile, certificate, key } = await write(dir, "app");
   const period = { notBefore: new Date(0), notAfter: new Date(Date.now() + HOUR_MS) };
   const request = {
     commonName: "app",
@@ -70,44 +70,44 @@ test("a renewal never takes the serial number from a certificate that the cluste
     key: createPrivateKey(key),
   };
   // The forgery names the real CA as its issuer.
-  const issuer = { certificate: new DerivedAuthority(KEY, "client CA").issuer.certificate, key: request.key };
+  const issuer = { ...(await new DerivedAuthority(KEY, "client CA").createIssuer()), key: request.key };
   writeFileSync(
     certFile,
-    issueCertificate({ ...request, usages: ["client"], serial: "1234" }, period, issuer),
+    await issueCertificate({ ...request, usages: ["client"], serial: "1234" }, period, issuer),
   );
-  const renewed = write(dir, "app");
+  const renewed = await write(dir, "app");
   expect(["1234", certificate.serialNumber]).not.toContain(renewed.certificate.serialNumber);
   expect(renewed.key).not.toBe(key);
 });
 
-test("a renewal never takes the name from the certificate, which the application can replace", () => {
+test("a renewal never takes the name from the certificate, which the application can replace", async () => {
   const dir = createTemporaryFolder();
-  const { certFile } = write(dir, "app");
-  const planted = write(createTemporaryFolder(), "root").cert;
+  const { certFile } = await write(dir, "app");
+  const planted = (await write(createTemporaryFolder(), "root")).cert;
   writeFileSync(certFile, planted);
-  expect(() => write(dir)).toThrow("--name is missing");
+  await expect(write(dir)).rejects.toThrow("--name is missing");
   expect(readFileSync(certFile, "utf8")).toBe(planted);
-  expect(write(dir, "app").certificate.subject).toContain("CN=app");
-  expect(write(dir, "").certificate.subject).not.toContain("CN=");
-  expect(write(dir).certificate.subject).not.toContain("CN=");
+  expect((await write(dir, "app")).certificate.subject).toContain("CN=app");
+  expect((await write(dir, "")).certificate.subject).not.toContain("CN=");
+  expect((await write(dir)).certificate.subject).not.toContain("CN=");
 });
 
-test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", () => {
+test("while the secret is replaced, an application gets only the new CA, and a new key with the old mode", async () => {
   const dir = createTemporaryFolder();
-  const old = write(dir, "app");
+  const old = await write(dir, "app");
   chmodSync(old.keyFile, 0o640);
   const next = new TokenKey(undefined, KEY);
-  const { ca, cert, key, certificate, keyFile } = write(dir, "app", next);
+  const { ca, cert, key, certificate, keyFile } = await write(dir, "app", next);
   expect((ca + cert).match(/BEGIN/g)).toHaveLength(2);
   expect(certificate.issuer).toContain(next.token.slice(0, 12));
   expect(key).not.toBe(old.key);
   expect(statSync(keyFile).mode & 0o777).toBe(0o640);
 });
 
-test("another cluster's credentials are not replaced", () => {
+test("another cluster's credentials are not replaced", async () => {
   const dir = createTemporaryFolder();
-  const { ca, caFile } = write(dir);
-  expect(() => write(dir, undefined, new TokenKey())).toThrow(
+  const { ca, caFile } = await write(dir);
+  await expect(write(dir, undefined, new TokenKey())).rejects.toThrow(
     expect.objectContaining({ code: "other_cluster" }),
   );
   expect(readFileSync(caFile, "utf8")).toBe(ca);
@@ -115,8 +115,8 @@ test("another cluster's credentials are not replaced", () => {
 
 test.for(["ca", "cert", "key"] as const)(
   "a foreign %s.pem, or a link, stops the command before any change",
-  (part) => {
-    const foreign = new DerivedAuthority(KEY, "peer CA").issue({
+  async (part) => {
+    const foreign = await new DerivedAuthority(KEY, "peer CA").issue({
       commonName: "peer",
       hosts: [],
       usages: ["client"],
@@ -126,7 +126,7 @@ test.for(["ca", "cert", "key"] as const)(
       const path = join(dir, `${part}.pem`);
       if (text === undefined) symlinkSync("elsewhere", path);
       else writeFileSync(path, text);
-      expect(() => write(dir)).toThrow(expect.objectContaining({ code: "target_not_empty" }));
+      await expect(write(dir)).rejects.toThrow(expect.objectContaining({ code: "target_not_empty" }));
       expect(readdirSync(dir)).toEqual([`${part}.pem`]);
     }
   },

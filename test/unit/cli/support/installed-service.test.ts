@@ -77,9 +77,9 @@ QUORATE_KEY_FILE=@DIR@/server.key
 QUORATE_ADMIN_KEY=@DIR@/admin.keys`;
   const keys = `# operators\nops ${KEY}\nother ${KEY}2\n`;
   const { folder, installed } = install(settings, { "admin.keys": keys, "wrong.key": `${KEY}3` });
-  const authority = createAuthority(createFolderWith(), "CA", 7_200_000, new Date());
+  const authority = await createAuthority(createFolderWith(), "CA", 7_200_000, new Date());
   const request = { commonName: "server", hosts: ["discovery.example.com"], usages: ["server"] } as const;
-  issuePair(authority, getKeyPairFiles(folder, "server"), request, 3_600_000, new Date());
+  await issuePair(authority, getKeyPairFiles(folder, "server"), request, 3_600_000, new Date());
   const service = await startServing(installed.readOptions(), silentLogger);
   onTestFinished(() => service.close());
   const list = (...argv: string[]) =>

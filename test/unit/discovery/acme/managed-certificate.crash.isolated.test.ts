@@ -17,7 +17,7 @@ const HOST = "discovery.example.com";
 const DAY_MS = 86_400_000;
 const order = vi.mocked(orderCertificate);
 
-function issue(key: string): string {
+function issue(key: string): Promise<string> {
   const request = {
     commonName: HOST,
     hosts: [HOST],
@@ -42,7 +42,7 @@ test("after a crash at any step of an order, the service has its certificate, or
     async run() {
       order.mockImplementation(({ key }) => {
         allowed = ["waits", "serves"];
-        return Promise.resolve(issue(key));
+        return issue(key);
       });
       const obtained = Promise.withResolvers<void>();
       const managed = open(folder, (line) => line.includes("obtained") && obtained.resolve());
@@ -53,7 +53,7 @@ test("after a crash at any step of an order, the service has its certificate, or
     },
     crashed: {
       "a restart": async (copy) => {
-        order.mockReset().mockImplementation(({ key }) => Promise.resolve(issue(key)));
+        order.mockReset().mockImplementation(({ key }) => issue(key));
         const lines: string[] = [];
         const managed = open(copy, (line) => lines.push(line));
         const { isIssued } = managed;

@@ -21,7 +21,7 @@ const otherKey = String(
   generateKeyPairSync("ec", { namedCurve: "prime256v1" }).privateKey.export({ type: "pkcs8", format: "pem" }),
 );
 
-function certificateFor(key: string, host = HOST, fromDays = -1, toDays = 89): string {
+function certificateFor(key: string, host = HOST, fromDays = -1, toDays = 89): Promise<string> {
   const at = (days: number): Date => new Date(Date.now() + days * DAY_MS);
   const request = {
     commonName: host,
@@ -41,12 +41,12 @@ function start(folder: string, directory = "https://ca.test/dir") {
   return { managed, says: (text: string) => vi.waitFor(() => expect(lines.join()).toContain(text), 60_000) };
 }
 
-test.each<[string, (key: string) => string]>([
+test.each<[string, (key: string) => string | Promise<string>]>([
   [`is not valid for ${HOST}`, (key) => certificateFor(key, "other.example.com")],
   ["does not match its key", () => certificateFor(otherKey)],
   ["has expired", (key) => certificateFor(key, HOST, -2, -1)],
   ["is not yet valid", (key) => certificateFor(key, HOST, 1, 2)],
-  ["chain is broken", (key) => certificateFor(key) + certificateFor(otherKey)],
+  ["chain is broken", async (key) => (await certificateFor(key)) + (await certificateFor(otherKey))],
   ["expected a PEM certificate", () => "<html>"],
 ])("a certificate from the CA is rejected with: %s", async (reason, issue) => {
   order.mockImplementation(({ key }) => Promise.resolve(issue(key)));
@@ -81,7 +81,7 @@ test("an order that times out says what it was waiting for", async () => {
 });
 
 test("another CA, or a damaged file, leads to a new certificate", async () => {
-  order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
+  order.mockReset().mockImplementation(({ key }) => certificateFor(key));
   const folder = createTemporaryFolder();
   await start(folder, "https://staging.test/dir").says("obtained a certificate");
   await start(folder).says("obtained a certificate");
@@ -102,7 +102,7 @@ test("renewal and retries follow the certificate's lifetime", () => {
 test.each(["", "-----BEGIN PRIV"])(
   "the account key %j is moved aside, and the certificate stays",
   async (damaged) => {
-    order.mockReset().mockImplementation(({ key }) => Promise.resolve(certificateFor(key)));
+    order.mockReset().mockImplementation(({ key }) => certificateFor(key));
     const folder = createTemporaryFolder();
     await start(folder).says("obtained a certificate");
     const file = join(folder, "acme/ca.test-dir/account.key");

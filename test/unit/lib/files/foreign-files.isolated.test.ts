@@ -33,16 +33,22 @@ const KEY = new TokenKey();
 const NOT_FOLLOWED = /is a link that user 54321 has made/;
 
 /** Creates the user's folder, and a folder with a CA and a certificate that only root can read. */
-function createSite() {
+async function createSite() {
   const base = createTemporaryFolder();
   chmodSync(base, 0o755);
   const home = join(base, "home");
   mkdirSync(home);
   chownSync(home, USER, USER);
   const secrets = join(base, "secrets");
-  const authority = createAuthority(secrets, "CA", DAY_MS, new Date());
+  const authority = await createAuthority(secrets, "CA", DAY_MS, new Date());
   const files = getKeyPairFiles(secrets, "root");
-  issuePair(authority, files, { commonName: "root", hosts: [], usages: ["client"] }, DAY_MS, new Date());
+  await issuePair(
+    authority,
+    files,
+    { commonName: "root", hosts: [], usages: ["client"] },
+    DAY_MS,
+    new Date(),
+  );
   const link = (name: string, target: string): string => {
     symlinkSync(target, join(home, name));
     lchownSync(join(home, name), USER, USER);
@@ -51,7 +57,7 @@ function createSite() {
   return { home, secrets, authority, files, link };
 }
 
-type Site = ReturnType<typeof createSite>;
+type Site = Awaited<ReturnType<typeof createSite>>;
 
 describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root in a user's folder", () => {
   test.for<[string, (site: Site) => unknown]>([
@@ -104,14 +110,14 @@ describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root 
       },
     ],
   ])("does not follow that user's link in place of %s", async ([, run]) => {
-    const site = createSite();
+    const site = await createSite();
     const before = readdirSync(site.secrets);
     await expect(Promise.resolve(site).then(run)).rejects.toThrow(NOT_FOLLOWED);
     expect(readdirSync(site.secrets)).toEqual(before);
   });
 
-  test("follows root's links, and the user's links to the user's own files", () => {
-    const { home, files, link } = createSite();
+  test("follows root's links, and the user's links to the user's own files", async () => {
+    const { home, files, link } = await createSite();
     writeFileSync(join(home, "own"), "own");
     chownSync(join(home, "own"), USER, USER);
     expect(readForeignFile(link("to-own", "../home/own")).content.toString()).toBe("own");
@@ -121,8 +127,8 @@ describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root 
     expect(readForeignFile(toKey).content).toEqual(readFileSync(files.keyFile));
   });
 
-  test("stays in a folder that the user replaces with a link after the check", () => {
-    const { home, secrets, link } = createSite();
+  test("stays in a folder that the user replaces with a link after the check", async () => {
+    const { home, secrets, link } = await createSite();
     mkdirSync(join(home, "tls"));
     withPinnedFolder(join(home, "tls/new.pem"), (path) => {
       renameSync(join(home, "tls"), join(home, "moved"));
@@ -132,16 +138,16 @@ describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root 
     expect(readdirSync(join(home, "moved"))).toEqual(["new.pem"]);
   });
 
-  test("leaves renewed credentials with that user", () => {
-    const request = { dir: createSite().home, name: "app", validityMs: DAY_MS };
-    const { certFile } = writeCredentials(KEY, request);
+  test("leaves renewed credentials with that user", async () => {
+    const request = { dir: (await createSite()).home, name: "app", validityMs: DAY_MS };
+    const { certFile } = await writeCredentials(KEY, request);
     chownSync(certFile, USER, USER);
-    writeCredentials(KEY, request);
+    await writeCredentials(KEY, request);
     expect(statSync(certFile)).toMatchObject({ uid: USER, gid: USER });
   });
 
   test("uses a TLS key from an agent's record only if the agent's user can read it", async () => {
-    const { home, secrets, authority, files } = createSite();
+    const { home, secrets, authority, files } = await createSite();
     const { certFile, keyFile } = files;
     mkdirSync(join(home, "agent"));
     writeFileSync(join(home, "agent/agent.sock"), "");

@@ -256,8 +256,8 @@ test.skipIf(!HAS_OPENSSL)(
 );
 
 test("the proxy connects to members with its client TLS flags, or with its peer flags if it has none", async () => {
-  const trusted = createTestAuthority().issue("trusted");
-  const foreign = createTestAuthority().issue("foreign");
+  const trusted = await (await createTestAuthority()).issue("trusted");
+  const foreign = await (await createTestAuthority()).issue("foreign");
   const secure = await openCluster();
   const keyPair = { cert: readFileSync(trusted.certFile), key: readFileSync(trusted.keyFile) };
   const server = createTlsServer(keyPair, (socket) => secure.server.emit("connection", socket));

@@ -40,11 +40,11 @@ describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
   });
 });
 
-test("host name matching ignores the zone of a link-local address", () => {
+test("host name matching ignores the zone of a link-local address", async () => {
   const { privateKey: key } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const dates = { notBefore: new Date(), notAfter: new Date() };
   const issued = new X509Certificate(
-    issueCertificate({ commonName: "a", hosts: ["fe80::11"], usages: ["server"], key }, dates, "self"),
+    await issueCertificate({ commonName: "a", hosts: ["fe80::11"], usages: ["server"], key }, dates, "self"),
   );
   expect(["fe80::11%eth0", "fe80::12%eth0"].map((host) => matchesHost(issued, host))).toEqual([true, false]);
 });

@@ -3,16 +3,10 @@ import { appendFileSync, chmodSync, copyFileSync, mkdtempSync, rmSync, writeFile
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import {
-  type Authority,
-  createAuthority,
-  getKeyPairFiles,
-  issuePair,
-  readCertificates,
-  revoke,
-} from "#wire/pki/authority.ts";
+import { type Authority, createAuthority, getKeyPairFiles, issuePair, revoke } from "#wire/pki/authority.ts";
 import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import { inspectFile } from "#wire/pki/inspect.ts";
+import { readCertificates } from "#wire/pki/key-pair.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");
@@ -21,19 +15,19 @@ const after = (days: number): Date => new Date(NOW.getTime() + days * DAY_MS);
 interface Fixture {
   readonly folder: string;
   readonly authority: Authority;
-  readonly issue: (name: string, usages?: readonly ("server" | "client")[]) => string;
+  readonly issue: (name: string, usages?: readonly ("server" | "client")[]) => Promise<string>;
 }
 
-function make(): Fixture {
+async function make(): Promise<Fixture> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-inspect-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const authority = createAuthority(folder, "test authority", 1000 * DAY_MS, NOW);
+  const authority = await createAuthority(folder, "test authority", 1000 * DAY_MS, NOW);
   return {
     folder,
     authority,
-    issue(name, usages = ["server", "client"]) {
+    async issue(name, usages = ["server", "client"]) {
       const files = getKeyPairFiles(folder, name);
-      issuePair(authority, files, { commonName: name, hosts: ["10.0.0.1"], usages }, 100 * DAY_MS, NOW);
+      await issuePair(authority, files, { commonName: name, hosts: ["10.0.0.1"], usages }, 100 * DAY_MS, NOW);
       return files.certFile;
     },
   };
@@ -42,9 +36,9 @@ function make(): Fixture {
 const codes = (file: string, now = NOW): string[] =>
   inspectFile(file, now).flatMap(({ faults }) => faults.map(({ code }) => code));
 
-test("inspectFile finds no fault in a new certificate or its CA", () => {
-  const { authority, issue } = make();
-  const peer = issue("infra1-peer");
+test("inspectFile finds no fault in a new certificate or its CA", async () => {
+  const { authority, issue } = await make();
+  const peer = await issue("infra1-peer");
   expect([peer, authority.caFile].flatMap((file) => codes(file))).toEqual([]);
   expect(inspectFile(peer, NOW)).toMatchObject([
     {
@@ -56,18 +50,18 @@ test("inspectFile finds no fault in a new certificate or its CA", () => {
   ]);
 });
 
-test("inspectFile reports a certificate that is expiring, expired or not yet valid", () => {
-  const file = make().issue("infra1");
+test("inspectFile reports a certificate that is expiring, expired or not yet valid", async () => {
+  const file = await (await make()).issue("infra1");
   expect(codes(file, after(69))).toEqual([]);
   expect(codes(file, after(70.5))).toEqual(["expires_soon"]);
   expect(codes(file, after(100))).toEqual(["expired"]);
   expect(codes(file, after(-1))).toEqual(["not_yet_valid"]);
 });
 
-test("certificate inspection reports a missing usage or host name", () => {
-  const { issue } = make();
-  expect(codes(issue("infra1-peer", ["server"]))).toEqual(["usage_missing"]);
-  const [certificate] = readCertificates(issue("infra2"));
+test("certificate inspection reports a missing usage or host name", async () => {
+  const { issue } = await make();
+  expect(codes(await issue("infra1-peer", ["server"]))).toEqual(["usage_missing"]);
+  const [certificate] = readCertificates(await issue("infra2"));
   if (certificate === undefined) throw new Error("none was made");
   const faults = findCertificateFaults(certificate, {
     now: NOW,
@@ -81,31 +75,31 @@ test("certificate inspection reports a missing usage or host name", () => {
 
 test.for(["8e9e05c52164694d.dns1.zone", "e9e05c52164694d-client.dns1.zone."])(
   "the advice for the SRV target %s names its domain, which is known in advance",
-  (host) => {
-    const faults = readCertificates(make().issue("a")).flatMap((certificate) =>
+  async (host) => {
+    const faults = readCertificates(await (await make()).issue("a")).flatMap((certificate) =>
       findCertificateFaults(certificate, { now: NOW, usages: [], hosts: [host] }),
     );
     expect(faults.map(({ fix }) => fix)).toEqual([expect.stringContaining("`--discovery-srv dns1.zone`")]);
   },
 );
 
-test("inspectFile reports a key that is world-readable or does not match", () => {
-  const { folder, issue } = make();
-  const one = issue("one");
-  const two = issue("two");
+test("inspectFile reports a key that is world-readable or does not match", async () => {
+  const { folder, issue } = await make();
+  const one = await issue("one");
+  const two = await issue("two");
   copyFileSync(join(folder, "one.key"), join(folder, "two.key"));
   chmodSync(join(folder, "one.key"), 0o644);
   expect([codes(one), codes(two)]).toEqual([["key_readable"], ["key_differs"]]);
 });
 
-test("inspectFile reports a revoked certificate, a foreign CA and a malformed revocation list", () => {
-  const { folder, authority, issue } = make();
-  const revoked = issue("revoked");
-  revoke(authority, readCertificates(revoked), NOW);
+test("inspectFile reports a revoked certificate, a foreign CA and a malformed revocation list", async () => {
+  const { folder, authority, issue } = await make();
+  const revoked = await issue("revoked");
+  await revoke(authority, readCertificates(revoked), NOW);
   expect(codes(revoked)).toEqual(["revoked"]);
-  const other = make();
+  const other = await make();
   const stray = join(folder, "stray.pem");
-  copyFileSync(other.issue("stray"), stray);
+  copyFileSync(await other.issue("stray"), stray);
   expect(codes(stray)).toEqual(["other_authority"]);
   appendFileSync(authority.caFile, readCertificates(other.authority.caFile).join(""));
   expect(codes(stray)).toEqual([]);

@@ -51,13 +51,13 @@ test.for<[string, Partial<OutsideFacts>, string[]]>([
   expect(listCodes(assessServiceFromOutside({ ...GOOD, ...facts }, new Date()).findings)).toEqual(codes);
 });
 
-test("doctor checks a certificate's CA, name and expiry, and leaves a short-lived one time to renew", () => {
+test("doctor checks a certificate's CA, name and expiry, and leaves a short-lived one time to renew", async () => {
   const folder = createFolderWith();
   const now = new Date();
   const lifeMs = 6 * 86_400_000;
   const files = getKeyPairFiles(folder, "server");
   const request = { commonName: "server", hosts: [GOOD.host], usages: ["server"] } as const;
-  issuePair(createAuthority(folder, "CA", 2 * lifeMs, now), files, request, lifeMs, now);
+  await issuePair(await createAuthority(folder, "CA", 2 * lifeMs, now), files, request, lifeMs, now);
   const certificate = new X509Certificate(readFileSync(files.certFile));
   const from = certificate.validFromDate.getTime();
   const to = certificate.validToDate.getTime();
