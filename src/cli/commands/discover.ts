@@ -18,6 +18,7 @@ import { choice, duration, formatDuration, list, text, withoutVariable } from "#
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
+import { openLiveLines } from "#lib/terminal/live-lines.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 import { defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { FORMATS, formatEnvironment } from "../support/environment-format.ts";
@@ -83,7 +84,7 @@ export const discover = defineCommand({
     const request = { tokenUrl: values.discovery, name: values.name, peerUrls: values.peerUrls };
     checkRequest(request);
     const tls = getDiscoveryTlsFiles(values);
-    const line = new ProgressLine(process.stderr, () => performance.now());
+    const line = new ProgressLine(await openLiveLines(process.stderr));
     let registration: keyof typeof AFTER_TIMEOUT = "none";
     let lastSeen = "the discovery service has not responded";
     const stop = new AbortController();

@@ -1,38 +1,52 @@
 /** A block of lines at the bottom of a terminal that is redrawn in place, while notes scroll by above it. */
-import { fitLine, type TerminalStream } from "./progress-line.ts";
 
-const ROWS = 24;
+export interface TerminalStream {
+  readonly isTTY?: boolean;
+  /** A terminal that does not know its size reports 0. */
+  readonly columns?: number;
+  readonly rows?: number;
+  write(text: string): unknown;
+}
 
-export class LiveLines {
+export interface LiveLines {
   /** False for a pipe or journal, which gets only the notes. */
   readonly isLive: boolean;
-  readonly #stream: TerminalStream;
-  #lines: readonly string[] = [];
-  #drawnRows = 0;
-
-  constructor(stream: TerminalStream) {
-    this.isLive = stream.isTTY === true;
-    this.#stream = stream;
-  }
-
   /** Prints a permanent line above the block. */
-  note(line: string): void {
-    if (this.isLive) this.#redraw(`${line}\n`);
-    else this.#stream.write(`${line}\n`);
-  }
+  note(line: string): void;
+  show(lines: readonly string[]): void;
+}
 
-  show(lines: readonly string[]): void {
-    if (!this.isLive || lines.join("\n") === this.#lines.join("\n")) return;
-    this.#lines = lines;
-    this.#redraw("");
-  }
-
-  #redraw(above: string): void {
-    const stream = this.#stream;
-    const cursorUp = this.#drawnRows === 0 ? "" : `\u001b[${this.#drawnRows}A`;
-    // A line that has scrolled off the screen cannot be redrawn.
-    const rows = this.#lines.slice(0, (stream.rows || ROWS) - 1).map((line) => `${fitLine(line, stream)}\n`);
-    this.#drawnRows = rows.length;
-    stream.write(`\r${cursorUp}\u001b[J${above}${rows.join("")}`);
-  }
+export async function openLiveLines(stream: TerminalStream): Promise<LiveLines> {
+  if (stream.isTTY !== true) return { isLive: false, note: (line) => stream.write(`${line}\n`), show() {} };
+  const { createLogUpdate } = await import("log-update");
+  // The library draws nothing at a size of 0, but it has defaults for a missing size.
+  const sized = {
+    isTTY: true,
+    write: (text: string) => stream.write(text),
+    get columns() {
+      return stream.columns || undefined;
+    },
+    get rows() {
+      return stream.rows || undefined;
+    },
+  };
+  // To hide the cursor, the library would install its own signal handlers.
+  const update = createLogUpdate(sized as unknown as NodeJS.WritableStream, { showCursor: true });
+  let shown = "";
+  // The library would rewrite only the lines that changed, which garbles the block after Enter, or Ctrl-Z and `fg`.
+  const redraw = (above: string): void => {
+    update.clear();
+    // `update.persist` would insert line breaks into a long command, which then could not be pasted.
+    if (above !== "") stream.write(above);
+    if (shown !== "") update(shown);
+  };
+  return {
+    isLive: true,
+    note: (line) => redraw(`${line}\n`),
+    show(lines) {
+      if (lines.join("\n") === shown) return;
+      shown = lines.join("\n");
+      redraw("");
+    },
+  };
 }

@@ -1,21 +1,22 @@
 /** A progress line for long operations, shown only on a terminal. */
+import { openLiveLines } from "#lib/terminal/live-lines.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 
-const SILENT = new ProgressLine({ write: () => {} }, () => 0);
+const SILENT = new ProgressLine({ isLive: false, note() {}, show() {} });
 
 /** Starts a line on standard error. The caller must end it. */
-export function startProgress(text: string): ProgressLine {
+export async function startProgress(text: string): Promise<ProgressLine> {
   if (!process.stderr.isTTY) return SILENT;
-  const line = new ProgressLine(process.stderr, () => performance.now());
+  const line = new ProgressLine(await openLiveLines(process.stderr));
   line.show(text);
   return line;
 }
 
 /** Shows the line until the work is done. */
-export async function withProgress<T>(text: string, work: Promise<T>): Promise<T> {
-  const line = startProgress(text);
+export async function withProgress<T>(text: string, work: () => Promise<T>): Promise<T> {
+  const line = await startProgress(text);
   try {
-    return await work;
+    return await work();
   } finally {
     line.end();
   }

@@ -16,6 +16,7 @@ const AT_START = [
   "src/discovery/registry/open-registry.ts",
   "src/discovery/server.ts",
   "src/lib/files/warn-if-stale.ts",
+  "src/lib/terminal/live-lines.ts",
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",

@@ -17,6 +17,7 @@ import {
 } from "#discovery/registry/sqlite/service-files.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
+import { openLiveLines } from "#lib/terminal/live-lines.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
 import { ProgressLine } from "#lib/terminal/progress-line.ts";
 
@@ -80,7 +81,7 @@ export const copy = defineCommand({
         advice: "set --keys-to to the service's data directory",
       });
     const changes: string[] = [];
-    const line = new ProgressLine(process.stderr, () => performance.now());
+    const line = new ProgressLine(await openLiveLines(process.stderr));
     const { summary } = await copyBetween(
       source,
       target,

@@ -22,7 +22,7 @@ import {
 } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { LiveLines } from "#lib/terminal/live-lines.ts";
+import { type LiveLines, openLiveLines } from "#lib/terminal/live-lines.ts";
 import { describeChanges } from "#tools/up/changes.ts";
 import {
   type ControlRequest,
@@ -326,7 +326,7 @@ async function runForProgram(run: Run): Promise<number> {
 
 async function runForPerson(run: Run, isDefaultFolder: boolean): Promise<number> {
   const { cluster, folder } = run;
-  const screen = new LiveLines(process.stdout);
+  const screen = await openLiveLines(process.stdout);
   const quorate = findProgram("quorate") === undefined ? quoteForShell(shortenPath(LAUNCHER)) : "quorate";
   const path = quoteForShell(folder.path);
   const data = isDefaultFolder ? "" : ` --data-dir ${path}`;

@@ -28,7 +28,9 @@ export const defrag = command({
       const formatElapsed = (end = ""): string =>
         printsAs36(session.values) ? `. took ${formatGoDuration(performance.now() - begin)}${end}` : "";
       try {
-        await withProgress(`defragmenting ${endpoint}`, client.call(Maintenance.Defragment, {}, options));
+        await withProgress(`defragmenting ${endpoint}`, () =>
+          client.call(Maintenance.Defragment, {}, options),
+        );
         write(`Finished defragmenting etcd member[${endpoint}]${formatElapsed()}\n`);
       } catch (error) {
         process.stderr.write(
@@ -44,7 +46,7 @@ export const defrag = command({
 async function defragmentStopped(dataDir: string): Promise<void> {
   const { defragmentFile } = await import("#etcd/storage/defragment-file.ts");
   const { withStoppedMember } = await import("../stopped-member.ts");
-  const work = withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
+  const work = () => withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
   const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);
   write(
     `Finished defragmenting ${dataDir}: from ${formatHumanBytes(bytesBefore)} to ${formatHumanBytes(bytes)}\n`,

@@ -78,7 +78,7 @@ async function chooseEndpoint(client: GrpcClient, { timeoutMs }: GrpcCallOptions
 
 /** Downloads the snapshot into `file`. Returns the storage version, which is empty before etcd 3.6. */
 async function receive(client: GrpcClient, options: GrpcCallOptions, file: FileHandle): Promise<string> {
-  const line = startProgress("requesting a snapshot");
+  const line = await startProgress("requesting a snapshot");
   try {
     const stream = await client.stream(Maintenance.Snapshot, options);
     stream.write({});
