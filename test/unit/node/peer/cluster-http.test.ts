@@ -99,7 +99,7 @@ test("requests to peers do not follow redirects, and reject oversized responses"
     else response.end('{"etcdserver":"3.5.16","etcdcluster":"3.5.0"}');
   });
   await expect(getVersion(url, OPTIONS)).rejects.toThrow("status 307");
-  await expect(getMembers(url, OPTIONS)).rejects.toThrow("longer than 4194304 bytes");
+  await expect(getMembers(url, OPTIONS)).rejects.toThrow("longer than 262144 bytes");
 });
 
 test.for([
