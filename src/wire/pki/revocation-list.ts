@@ -9,7 +9,7 @@ import { unusableFileError } from "./reloading.ts";
 import { listSerialsUpTo } from "./serial-number.ts";
 import { type Issuer, toSigningOptions } from "./signing.ts";
 
-/** The limit on ASN.1 values, about five per certificate. It is generous because the operator supplies the file. */
+/** The limit on ASN.1 values, about ten per certificate. It is generous because the operator supplies the file. */
 const NODES_MAX = 10_000_000;
 const LIST_BYTES_MAX = 256 * 1024 * 1024;
 const CRL_NUMBER_OID = "2.5.29.20";
@@ -52,10 +52,15 @@ export async function createRevocationList(
     thisUpdate: now,
     nextUpdate: issuer.certificate.validToDate,
     extensions: [keyId, buildListNumber(now)],
-    entries: [...bySerial.values()].flatMap((entries) => entries.slice(0, 1)),
+    entries: [...bySerial.values()].flatMap((entries) => entries.slice(0, 1)).map(withReason),
   });
   // The library's own label is "CRL", which neither OpenSSL nor Go reads.
   return { der: new Uint8Array(rawData), pem: `${x509.PemConverter.encode(rawData, "X509 CRL")}\n` };
+}
+
+/** For an entry without extensions, the library would write an empty list of them, which RFC 5280 §5.1 forbids. */
+function withReason(entry: x509.X509CrlEntryParams): x509.X509CrlEntryParams {
+  return entry.extensions?.length ? entry : { ...entry, reason: x509.X509CrlReason.privilegeWithdrawn };
 }
 
 /** Each list needs a higher number than the last (RFC 5280 §5.2.3). The library has no class for this extension. */
