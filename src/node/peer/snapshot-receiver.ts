@@ -128,7 +128,7 @@ export class SnapshotReceiver {
     }
     sink.deliver(message);
     counters.snapshotReceiveSuccess += 1;
-    counters.snapshotReceiveSeconds.add((performance.now() - startedAt) / 1_000);
+    counters.snapshotReceiveSeconds.observe((performance.now() - startedAt) / 1_000);
     logger.info({ ...about, "incoming-snapshot-size-bytes": bytes }, "received and saved database snapshot");
     return { status: 204, text: "" };
   }

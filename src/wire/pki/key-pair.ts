@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { Logger } from "pino";
 import { getErrorMessage } from "#lib/errors.ts";
-import { unusableFileError } from "./reloading.ts";
+import { readCertificateFile, unusableFileError } from "./reloading.ts";
 
 /** The contents of the two files, in PEM. */
 export interface KeyPair {
@@ -89,4 +89,9 @@ function warnIfOutsideValidity(
     },
     "the certificate has expired or is not yet valid; renew it or check the clock",
   );
+}
+
+/** Reads all certificates of a PEM file. @throws EnvironmentError */
+export function readCertificates(path: string): readonly X509Certificate[] {
+  return parsePemCertificates(path, readCertificateFile(path));
 }

@@ -12,7 +12,6 @@ import { create } from "@bufbuild/protobuf";
 import type { Backend } from "#etcd/storage/backend.ts";
 import { Heap } from "#lib/heap.ts";
 import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { exponentialBounds, PlainHistogram } from "#lib/plain-histogram.ts";
 import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import { type LeaseCheckpoint, LeaseCheckpointSchema } from "#wire/proto/gen/rpc_pb.ts";
@@ -40,6 +39,8 @@ export interface LessorOptions {
   readonly checkpointMs: number | undefined;
   /** Whether checkpoints survive a restart of this member. */
   readonly isCheckpointKept: boolean;
+  /** Reports the TTL of each new lease, in seconds. */
+  readonly onGrant?: (ttl: number) => void;
 }
 
 export type Renewal =
@@ -62,8 +63,6 @@ export class Lessor {
   /** The next checkpoint time of each lease. Insertion order is also time order. */
   readonly #checkpoints = new Map<bigint, Milliseconds>();
   #isPrimary = false;
-  /** A histogram of granted TTLs in seconds, with etcd's buckets. */
-  readonly ttls = new PlainHistogram(exponentialBounds(1, 2, 24));
   readonly #counts = { granted: 0, revoked: 0, renewed: 0, expired: 0 };
 
   /** Loads the leases. The keyspace attaches their keys when it restores its index. */
@@ -104,7 +103,7 @@ export class Lessor {
     const lease = new Lease(id, Math.max(ttl, this.#options.minTtl));
     this.#leases.set(id, lease);
     this.#counts.granted += 1;
-    this.ttls.add(lease.ttl);
+    this.#options.onGrant?.(lease.ttl);
     this.#persist(lease);
     if (this.#isPrimary) {
       lease.expiry = now + lease.ttl * SECOND;
