@@ -6,6 +6,7 @@ import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
 import { type InternalRaftRequest, InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
+import { PooledEncoder } from "#wire/proto/pooled-encoder.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -45,6 +46,8 @@ export interface RequestsOptions {
   readonly applyGap: () => number;
 }
 
+const entryEncoder = new PooledEncoder();
+
 export class Requests {
   readonly #options: RequestsOptions;
   /** The start time for new requests, in monotonic milliseconds. */
@@ -71,7 +74,7 @@ export class Requests {
     const { ids, proposals, effects, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
     const full = this.#buildV3Request(ticket, kind, request, caller);
-    const data = encodeMessage(InternalRaftRequestSchema, full);
+    const data = entryEncoder.encode(InternalRaftRequestSchema, full);
     // The size limit is meant for clients, and must not keep a member from publishing its attributes.
     const isLimited = kind !== "clusterMemberAttrSet";
     if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {

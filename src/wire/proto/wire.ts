@@ -265,6 +265,28 @@ export class Writer {
     this.#varint(length);
   }
 
+  /** Opens a field whose length is not known yet. @returns The position to pass to `end`. */
+  begin(field: number): number {
+    this.#reserve(FIELD_BYTES);
+    this.#varint(field * 8 + WIRE_BYTES);
+    this.#at += 1;
+    return this.#at;
+  }
+
+  /** Closes the field that `begin` opened. */
+  end(start: number): void {
+    const length = this.#at - start;
+    if (length >= 0x80) {
+      // Only one byte was reserved for the length.
+      const more = getVarintSize(length) - 1;
+      this.#reserve(more);
+      this.#bytes.copyWithin(start + more, start, this.#at);
+      this.#at = start - 1;
+      this.#varint(length);
+      this.#at += length;
+    } else this.#bytes[start - 1] = length;
+  }
+
   /** Appends bytes without a tag or length. */
   raw(value: Uint8Array): void {
     this.#reserve(value.length);

@@ -8,7 +8,7 @@ import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
 import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
+import { type RangeResult } from "#wire/proto/gen/results_pb.ts";
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
@@ -20,6 +20,7 @@ import { getVarintSize } from "#wire/proto/wire.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";
+import { createEmptyRange } from "./results.ts";
 
 /** What a `StepMeter` is charged for reading a value from the backend, on top of the value's size. */
 const READ_BYTES = 2048;
@@ -62,7 +63,7 @@ export function openRange(
   const isPast = revision > 0 && revision !== now.revision;
   const view = isPast ? { revision: store.resolveRevision(revision), changes: ALL_CHANGES } : now;
   const range = decodeKeyRange(request.key, request.rangeEnd);
-  const found: OpenRange = create(RangeResultSchema, { header: { revision: BigInt(now.revision) } });
+  const found: OpenRange = createEmptyRange(now.revision);
   if (range.isSingle && !meter.isFull && !isFiltered(request)) {
     // The fast path for the most common request.
     const history = store.index.get(range.start);

@@ -4,21 +4,16 @@
  * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
  */
 
-import { create } from "@bufbuild/protobuf";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { toNumber } from "#wire/proto/codec.ts";
-import {
-  type OpResult,
-  OpResultSchema,
-  type TxnResult,
-  TxnResultSchema,
-} from "#wire/proto/gen/results_pb.ts";
+import { type OpResult, type TxnResult } from "#wire/proto/gen/results_pb.ts";
 import type { RequestOp, TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { catchRpcError, RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { evaluateCompare } from "./compare.ts";
 import type { RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { checkSort, openRange } from "./range.ts";
+import { createOpResult, createTxnResult } from "./results.ts";
 import { applyDeleteRange, applyPut, checkIgnored, checkLease, createEntryMeter } from "./write.ts";
 
 /** The branch that a transaction takes. */
@@ -40,8 +35,7 @@ export function applyTxn(store: KeyStore, request: TxnRequest, isServing: boolea
   const needsResponse = isServing && error === undefined;
   const responses = applyPath(store, path, needsResponse);
   if (error !== undefined) return { error };
-  const header = { revision: BigInt(store.visibleRevision) };
-  return { response: create(TxnResultSchema, { header, succeeded: path.succeeded, responses }) };
+  return { response: createTxnResult(store.visibleRevision, path.succeeded, responses) };
 }
 
 /** Implements `KeySpace.checkTxnNow`. */
@@ -57,8 +51,7 @@ export function* readTxn(store: KeyStore, request: TxnRequest): Steps<TxnResult>
   const path = yield* choosePath(store, request, now, new StepMeter());
   checkPath(path, (op) => checkRangeOp(store, op, now));
   const responses = applyPath(store, path, true, now);
-  const header = { revision: BigInt(now.revision) };
-  return create(TxnResultSchema, { header, succeeded: path.succeeded, responses });
+  return createTxnResult(now.revision, path.succeeded, responses);
 }
 
 /** Runs the operations on the chosen path. @param view The state that a read-only transaction reads. */
@@ -145,9 +138,8 @@ function applyOps(
     const responses = applyOps(store, path, meter, view);
     return {
       case: "responseTxn",
-      value: create(TxnResultSchema, { header: {}, succeeded: path.succeeded, responses }),
+      value: createTxnResult(0, path.succeeded, responses),
     };
   };
-  // `create` keeps a nested message as it is, so an open range can still be completed.
-  return ops.map(({ request }) => create(OpResultSchema, { response: applyOp(request) }));
+  return ops.map(({ request }) => createOpResult(applyOp(request)));
 }

@@ -11,13 +11,13 @@ import {
   type DeleteRangeResult,
   DeleteRangeResultSchema,
   type PutResult,
-  PutResultSchema,
 } from "#wire/proto/gen/results_pb.ts";
 import { type DeleteRangeRequest, type PutRequest, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { KeyStore } from "./key-store.ts";
 import { type OpenRange, openRange } from "./range.ts";
+import { createPutResult } from "./results.ts";
 
 /** @throws RpcError leaseNotFound */
 export function checkLease(store: KeyStore, { lease }: PutRequest): void {
@@ -74,10 +74,9 @@ export function applyPut(
   store.put(key, request.key, value, lease);
   store.counts.puts += 1;
   store.counts.putBytes += key.length + value.length;
-  const header = { revision: BigInt(store.visibleRevision) };
   return previous?.rest === undefined
-    ? create(PutResultSchema, { header, prevKv: previous?.kvs[0] })
-    : { ...create(PutResultSchema, { header }), previous };
+    ? createPutResult(store.visibleRevision, previous?.kvs[0])
+    : { ...createPutResult(store.visibleRevision), previous };
 }
 
 /** Deletes the keys of a range. @param meter Undefined if no client is waiting for the response. */

@@ -60,6 +60,7 @@ import {
   isShortTxn,
 } from "./kv-responses.ts";
 import type { MethodTable } from "./method-table.ts";
+import { responseEncoder } from "./response-encoder.ts";
 import type { V3Node } from "./v3-node.ts";
 
 type EncodedResponse = EncodedMessage | Promise<EncodedMessage>;
@@ -133,7 +134,7 @@ export class Kv {
     if (!request.prevKv) return propose();
     const respond = (done: OpenWrite<PutResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined) return encodeMessage(PutResultSchema, { ...done, header });
+      if (done.previous === undefined) return responseEncoder.encode(PutResultSchema, { ...done, header });
       return this.#buildWhenRoom(
         call,
         hold,
@@ -150,7 +151,8 @@ export class Kv {
       return this.#reject(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
     const respond = (done: OpenWrite<DeleteRangeResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined) return encodeMessage(DeleteRangeResultSchema, { ...done, header });
+      if (done.previous === undefined)
+        return responseEncoder.encode(DeleteRangeResultSchema, { ...done, header });
       return this.#buildWhenRoom(
         call,
         hold,
@@ -211,7 +213,9 @@ export class Kv {
       const found = machine.kv.openRange(request);
       const header = this.#context.headers.fill(found.header);
       const whole =
-        found.rest === undefined ? encodeMessage(RangeResultSchema, { ...found, header }) : undefined;
+        found.rest === undefined
+          ? responseEncoder.encode(RangeResultSchema, { ...found, header })
+          : undefined;
       const bytes = whole?.length ?? this.#estimateRangeBytes(request, call);
       if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
       if (whole !== undefined) return whole;
@@ -269,14 +273,14 @@ export class Kv {
     const done = yield* steps;
     const header = this.#context.headers.fill(done.header);
     return isShortTxn(done)
-      ? encodeMessage(TxnResultSchema, { ...done, header })
+      ? responseEncoder.encode(TxnResultSchema, { ...done, header })
       : yield* encodeTxnInSteps(done, header);
   }
 
   #encodeAppliedTxn(done: TxnResult, call: ServerCall, hold: CompactionHold): EncodedResponse {
     const header = this.#context.headers.fill(done.header);
     return isShortTxn(done)
-      ? encodeMessage(TxnResultSchema, { ...done, header })
+      ? responseEncoder.encode(TxnResultSchema, { ...done, header })
       : this.#buildWhenRoom(call, hold, { case: "responseTxn", value: done }, encodeTxnInSteps(done, header));
   }
 

@@ -1,8 +1,7 @@
 /** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
 
-import { create } from "@bufbuild/protobuf";
 import { encodeMessage } from "#wire/proto/codec.ts";
-import { type ResponseHeader, ResponseHeaderSchema, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { type ResponseHeader, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import type { V3Node } from "./v3-node.ts";
 
 export class ResponseHeaders {
@@ -22,12 +21,13 @@ export class ResponseHeaders {
   /** @param revision 0 for a response that does not concern the keyspace. */
   at(revision: number | bigint): ResponseHeader {
     const { clusterId, memberId, term } = this.#node;
-    return create(ResponseHeaderSchema, {
+    return {
+      $typeName: "etcdserverpb.ResponseHeader",
       clusterId,
       memberId,
       revision: BigInt(revision),
       raftTerm: BigInt(term),
-    });
+    };
   }
 
   /** Returns the header field of a watch response. It is encoded once for all the watchers of an event. */

@@ -1,0 +1,3 @@
+import { PooledEncoder } from "#wire/proto/pooled-encoder.ts";
+
+export const responseEncoder = new PooledEncoder();
