@@ -97,13 +97,10 @@ export class UdpQueries {
   }
 }
 
-/**
- * A network without waiting queries has been idle, so its lane gets the full credit. With the half that a new connection
- * gets, its query would wait until every busy network had used the other half.
- */
+/** A network without waiting queries has been idle, so its query goes before those of the busy networks. */
 function createIdleLane(): Lane {
   const lane = new Lane(UDP_CLIENTS);
-  lane.usedMs = Number.NEGATIVE_INFINITY;
+  lane.startsAtFront = true;
   return lane;
 }
 

@@ -16,6 +16,8 @@ export class LaneUser {
   place: number | undefined;
   /** The time that the lane has used since it got its place. */
   usedMs = 0;
+  /** Lets a new lane start at the front of the round instead of in the middle. */
+  startsAtFront = false;
 }
 
 /**
@@ -38,7 +40,7 @@ export class LaneQueue<T extends LaneUser> {
   add(lane: T): void {
     if (lane.heapIndex !== -1) return;
     // A new lane starts in the middle. At the front, a client could keep the others waiting by reconnecting.
-    lane.place ??= ++this.#lastPlace - this.size / 2;
+    lane.place ??= ++this.#lastPlace - (lane.startsAtFront ? this.size : this.size / 2);
     this.#waiting.set(lane);
   }
 
