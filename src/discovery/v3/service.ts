@@ -9,7 +9,6 @@ import {
   Auth,
   KV,
   Watch,
-  type WatchRequest,
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
@@ -23,8 +22,8 @@ import { RegistryKv } from "./kv.ts";
 import { UNSUPPORTED_METHOD } from "./rpc-errors.ts";
 import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
-/** A real watch request has one nested message. Decoding thousands of repetitions would make other clients wait. */
-const NESTED_MAX = 16;
+/** A real request has a few fields. Decoding thousands of repetitions would make other clients wait. */
+const FIELDS_MAX = 64;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const UNSUPPORTED: Method = {
   type: "unary",
@@ -51,7 +50,7 @@ export function createV3Methods(services: ProtocolServices): Methods {
     [
       getMethodPath(Watch.method.watch),
       bidiStream(
-        decodeWatchRequest,
+        (bytes) => decodeRequest(WatchRequestSchema, bytes),
         (response: WatchResponse) => encodeMessage(WatchResponseSchema, response),
         (stream) => new TokenWatchStream(stream, services, watches).start(),
       ),
@@ -71,10 +70,10 @@ export function createV3Methods(services: ProtocolServices): Methods {
 }
 
 /** @throws RpcError requestTooLarge; RefusedError malformed_message */
-function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
-  let nested = 0;
-  return decodeMessage(WatchRequestSchema, bytes, () => {
-    if (++nested > NESTED_MAX) throw RPC_ERRORS.requestTooLarge;
+function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
+  let fields = 0;
+  return decodeMessage(schema, bytes, () => {
+    if (++fields > FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
   });
 }
 
@@ -83,7 +82,7 @@ function serveUnary<I extends DescMessage, O extends DescMessage>(
   handle: (request: MessageShape<I>, call: ServerCall) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
   estimateBytes?: () => number,
 ): [path: string, Method] {
-  const decode = (bytes: Uint8Array): MessageShape<I> => decodeMessage(method.input, bytes);
+  const decode = (bytes: Uint8Array): MessageShape<I> => decodeRequest(method.input, bytes);
   const encode = (response: MessageInitShape<O>): Uint8Array => encodeMessage(method.output, response);
   return [getMethodPath(method), unary(decode, encode, handle, estimateBytes)];
 }

@@ -1,12 +1,15 @@
 /** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
-import { create } from "@bufbuild/protobuf";
+import { create, isMessage } from "@bufbuild/protobuf";
 import type { AuthCaller } from "#etcd/state/auth/caller.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { type InternalRaftRequest, InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
-import { PooledEncoder } from "#wire/proto/pooled-encoder.ts";
+import {
+  type InternalRaftRequest,
+  InternalRaftRequestSchema,
+  type RequestHeader,
+} from "#wire/proto/gen/raft_internal_pb.ts";
+import { encodeEntry } from "#wire/proto/kv-encoders.ts";
 import type { Request } from "#wire/proto/request.ts";
 import { encodeRequest } from "#wire/proto/request-codec.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
@@ -46,8 +49,6 @@ export interface RequestsOptions {
   readonly applyGap: () => number;
 }
 
-const entryEncoder = new PooledEncoder();
-
 export class Requests {
   readonly #options: RequestsOptions;
   /** The start time for new requests, in monotonic milliseconds. */
@@ -74,7 +75,7 @@ export class Requests {
     const { ids, proposals, effects, requestBytesMax, timeoutMs } = this.#options;
     const ticket = ids.next();
     const full = this.#buildV3Request(ticket, kind, request, caller);
-    const data = entryEncoder.encode(InternalRaftRequestSchema, full);
+    const data = encodeEntry(full);
     // The size limit is meant for clients, and must not keep a member from publishing its attributes.
     const isLimited = kind !== "clusterMemberAttrSet";
     if ((isLimited && data.length > requestBytesMax) || data.length > PROPOSAL_BYTES_MAX) {
@@ -115,10 +116,7 @@ export class Requests {
     request: V3RequestInits[K],
     caller: AuthCaller | undefined,
   ): Uint8Array {
-    return encodeMessage(
-      InternalRaftRequestSchema,
-      this.#buildV3Request(this.#options.ids.next(), kind, request, caller),
-    );
+    return encodeEntry(this.#buildV3Request(this.#options.ids.next(), kind, request, caller));
   }
 
   #buildV3Request<K extends V3Kind>(
@@ -128,8 +126,17 @@ export class Requests {
     caller: AuthCaller | undefined,
   ): InternalRaftRequest {
     const { username = "", authRevision = 0 } = caller ?? {};
-    const header = { ID: this.#options.ids.toFullId(ticket), username, authRevision: BigInt(authRevision) };
-    return create(InternalRaftRequestSchema, { header, [kind]: request });
+    const header: RequestHeader = {
+      $typeName: "etcdserverpb.RequestHeader",
+      ID: this.#options.ids.toFullId(ticket),
+      username,
+      authRevision: BigInt(authRevision),
+    };
+    // A client's request is a whole message already, and `create` would visit all 31 fields of the entry.
+    const fields: object = { [kind]: request };
+    if (isMessage(request as unknown))
+      return { $typeName: "etcdserverpb.InternalRaftRequest", ID: 0n, header, ...fields };
+    return create(InternalRaftRequestSchema, { header, ...fields });
   }
 
   /** Registers a request as pending. Returns false if it was rejected, in which case the failure is already queued. */

@@ -39,16 +39,16 @@ export function encodeMessage<S extends DescMessage>(schema: S, message: Message
 
 /**
  * Decodes a message from any source. Its byte fields are views of `bytes`.
- * @param onNested Called for each nested message before anything is decoded. It may throw to limit their number.
+ * @param onField Called for each field at any depth, before anything is decoded. It may throw to limit their number.
  * @throws RefusedError malformed_message
  */
 export function decodeMessage<S extends DescMessage>(
   schema: S,
   bytes: Uint8Array,
-  onNested?: (schema: DescMessage) => void,
+  onField?: () => void,
 ): MessageShape<S> {
   const reader = new Reader(bytes, schema.name);
-  checkFields(schema, reader, 1, onNested);
+  checkFields(schema, reader, 1, onField);
   try {
     return fromBinary(schema, bytes, READ_OPTIONS);
   } catch (error) {
@@ -70,17 +70,17 @@ function checkFields(
   schema: DescMessage,
   reader: Reader,
   depth: number,
-  onNested: ((schema: DescMessage) => void) | undefined,
+  onField: (() => void) | undefined,
 ): void {
   if (depth > DEPTH_MAX) throw reader.createError(`messages are nested ${DEPTH_MAX} deep`);
   const fields = getFieldsByNumber(schema);
   while (reader.next()) {
+    onField?.();
     const field = fields.get(reader.field);
     if (field === undefined) reader.skip();
-    else if (field.message !== undefined) {
-      onNested?.(field.message);
-      checkFields(field.message, reader.message(field.message.name), depth + 1, onNested);
-    } else if (field.scalar === ScalarType.BYTES || field.scalar === ScalarType.STRING) reader.skipBytes();
+    else if (field.message !== undefined)
+      checkFields(field.message, reader.message(field.message.name), depth + 1, onField);
+    else if (field.scalar === ScalarType.BYTES || field.scalar === ScalarType.STRING) reader.skipBytes();
     else reader.skipNumbers(field.fieldKind === "list");
   }
 }

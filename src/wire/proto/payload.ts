@@ -6,8 +6,10 @@
  * it holds a nested request, which starts with its own field 1. Sources: etcd `api/etcdserverpb/raft_internal.proto`,
  * `server/etcdserver/server.go` (applyEntryNormal).
  */
+
 import { decodeMessage, getFieldsByNumber } from "./codec.ts";
 import { type InternalRaftRequest, InternalRaftRequestSchema } from "./gen/raft_internal_pb.ts";
+import { decodeKvEntry } from "./kv-decoders.ts";
 import type { Request } from "./request.ts";
 import { decodeRequest } from "./request-codec.ts";
 import { Reader } from "./wire.ts";
@@ -61,6 +63,6 @@ function decodeInternal(data: Uint8Array): EntryPayload {
     if (name === "" && field !== header && field !== ID) name = field?.name ?? `field_${reader.field}`;
     reader.skip();
   }
-  const request = decodeMessage(InternalRaftRequestSchema, data);
+  const request = decodeKvEntry(data) ?? decodeMessage(InternalRaftRequestSchema, data);
   return { type: "v3", id: request.header?.ID ?? request.ID, name, request };
 }

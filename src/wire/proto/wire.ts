@@ -88,6 +88,17 @@ export class Reader {
     return wide[0] ?? 0n;
   }
 
+  int64(): bigint {
+    return BigInt.asIntN(64, this.uint64());
+  }
+
+  /** Reads an enum value. Higher bits are dropped. */
+  int32(): number {
+    this.#expect(WIRE_VARINT, "a number");
+    this.#varint();
+    return this.#low | 0;
+  }
+
   bool(): boolean {
     this.#expect(WIRE_VARINT, "a number");
     this.#varint();

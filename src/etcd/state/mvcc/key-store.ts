@@ -7,10 +7,10 @@ import type { Backend } from "#etcd/storage/backend.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import type { KeyRange } from "#wire/proto/key-range.ts";
-import { PooledEncoder } from "#wire/proto/pooled-encoder.ts";
+import { encodeKeyValue } from "#wire/proto/kv-encoders.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
@@ -54,8 +54,6 @@ export interface OpCounts {
   /** The total size of the keys and values put. */
   putBytes: number;
 }
-
-const valueEncoder = new PooledEncoder();
 
 export class KeyStore {
   readonly counts: OpCounts = { ranges: 0, puts: 0, deletes: 0, txns: 0, putBytes: 0 };
@@ -175,7 +173,7 @@ export class KeyStore {
     const sub = this.#changes;
     const before = this.index.get(key);
     const wasLive = before?.isLive === true;
-    const stored = valueEncoder.encode(KeyValueSchema, {
+    const stored = encodeKeyValue({
       key: keyBytes,
       createRevision: BigInt(wasLive ? before.created : main),
       modRevision: BigInt(main),
@@ -197,7 +195,7 @@ export class KeyStore {
     const { key } = history;
     const main = this.revision + 1;
     const sub = this.#changes;
-    const stored = valueEncoder.encode(KeyValueSchema, { key: encodeLatin1(key) });
+    const stored = encodeMessage(KeyValueSchema, { key: encodeLatin1(key) });
     this.backend.putRevision(main, sub, true, stored);
     this.index.addTombstone(history, main, sub);
     this.#changes += 1;

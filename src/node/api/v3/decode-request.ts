@@ -2,23 +2,24 @@
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { decodeMessage } from "#wire/proto/codec.ts";
-import { CompareSchema, RequestOpSchema, type TxnRequest, TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
+import { decodeTxnRequest } from "#wire/proto/kv-decoders.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Reader } from "#wire/proto/wire.ts";
 import { PEER_URLS_MAX } from "../peer-urls.ts";
 
-/** Except for a transaction, a request has at most one nested message. But it may repeat that, and each is decoded. */
-const NESTED_MAX = 1024;
+/** A real request has a few fields. But it may repeat them, and the library would take long to decode a million. */
+const FIELDS_MAX = 1024;
 
 /** All levels together may have this many times `--max-txn-ops` conditions and operations. */
 const NESTING_FACTOR = 128;
 
 /** @throws RpcError requestTooLarge; RefusedError malformed_message */
 export function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
-  let nested = 0;
+  let fields = 0;
   return decodeMessage(schema, bytes, () => {
-    nested += 1;
-    if (nested > NESTED_MAX) throw RPC_ERRORS.requestTooLarge;
+    fields += 1;
+    if (fields > FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
   });
 }
 
@@ -27,13 +28,10 @@ export function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Arra
  * separately and is checked after decoding, when a 2 MB request may already have become a million objects.
  * @throws RpcError tooManyOps; RefusedError malformed_message
  */
-export function decodeTxnRequest(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
+export function decodeBoundedTxn(bytes: Uint8Array, maxTxnOps: number): TxnRequest {
   let parts = 0;
-  let previous: DescMessage | undefined;
-  return decodeMessage(TxnRequestSchema, bytes, (schema) => {
-    // An operation and its request count as one part. If it repeats the request, each repetition counts too.
-    if (previous !== RequestOpSchema || schema === RequestOpSchema || schema === CompareSchema) parts += 1;
-    previous = schema;
+  return decodeTxnRequest(bytes, () => {
+    parts += 1;
     if (parts > maxTxnOps * NESTING_FACTOR) throw RPC_ERRORS.tooManyOps;
   });
 }

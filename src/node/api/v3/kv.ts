@@ -30,10 +30,8 @@ import {
   DeleteRangeResultSchema,
   type OpResult,
   type PutResult,
-  PutResultSchema,
   RangeResultSchema,
   type TxnResult,
-  TxnResultSchema,
 } from "#wire/proto/gen/results_pb.ts";
 import {
   type DeleteRangeRequest,
@@ -46,11 +44,13 @@ import {
   type TxnRequest,
 } from "#wire/proto/gen/rpc_pb.ts";
 import { decodeKeyRange } from "#wire/proto/key-range.ts";
+import { decodePutRequest, decodeRangeRequest } from "#wire/proto/kv-decoders.ts";
+import { encodePutResult, encodeRangeResult, encodeTxnResult } from "#wire/proto/kv-encoders.ts";
 import type { EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { CompactionHold, KEYSPACE_REPLACED } from "./compaction-hold.ts";
 import type { V3Context } from "./context.ts";
-import { decodeTxnRequest } from "./decode-request.ts";
+import { decodeBoundedTxn } from "./decode-request.ts";
 import {
   addUnread,
   encodeDeletionInSteps,
@@ -60,7 +60,6 @@ import {
   isShortTxn,
 } from "./kv-responses.ts";
 import type { MethodTable } from "./method-table.ts";
-import { responseEncoder } from "./response-encoder.ts";
 import type { V3Node } from "./v3-node.ts";
 
 type EncodedResponse = EncodedMessage | Promise<EncodedMessage>;
@@ -81,22 +80,20 @@ export class Kv {
   addTo(table: MethodTable): void {
     const { proposer, database, maxTxnOps } = this.#context;
     table.unary(KV.method.range, (request, call) => this.range(request, call), {
+      decode: decodeRangeRequest,
       isForLearners: ({ serializable }) => serializable,
       // A range reserves its memory after it has waited for the leader.
       estimate: () => 0,
     });
     table.unary(KV.method.txn, (request, call) => this.txn(request, call), {
-      decode: (bytes) => decodeTxnRequest(bytes, maxTxnOps),
+      decode: (bytes) => decodeBoundedTxn(bytes, maxTxnOps),
       estimate: (value) => this.#estimate({ case: "requestTxn", value }),
     });
-    table.unaryWithHeader(
-      { ...KV.method.put, output: PutResultSchema },
-      (request, call) => this.#put(request, call),
-      {
-        estimate: (value) =>
-          value.prevKv || value.ignoreValue ? this.#estimate({ case: "requestPut", value }) : 0,
-      },
-    );
+    table.unary(KV.method.put, (request, call) => this.#put(request, call), {
+      decode: decodePutRequest,
+      estimate: (value) =>
+        value.prevKv || value.ignoreValue ? this.#estimate({ case: "requestPut", value }) : 0,
+    });
     table.unary(KV.method.deleteRange, (request, call) => this.deleteRange(request, call), {
       estimate: (value) => this.#estimate({ case: "requestDeleteRange", value }),
     });
@@ -122,8 +119,7 @@ export class Kv {
     return bytes > RESPONSE_BYTES_MAX ? 0 : bytes;
   }
 
-  /** Proposes a put. With `prevKv`, the response is returned already encoded. */
-  #put(request: PutRequest, call: ServerCall): Promise<PutResult | EncodedMessage> {
+  #put(request: PutRequest, call: ServerCall): Promise<EncodedMessage> {
     checkPutRequest(request);
     const propose = (): Promise<PutResult> =>
       runOneAtATime(call.lane, estimatePutMs(this.#node.machine.kv, request), () =>
@@ -131,10 +127,11 @@ export class Kv {
           ? Promise.reject(call.signal.reason as Error)
           : this.#context.proposer.propose("put", request, call),
       );
-    if (!request.prevKv) return propose();
+    if (!request.prevKv)
+      return propose().then((done) => encodePutResult(done, this.#context.headers.fill(done.header)));
     const respond = (done: OpenWrite<PutResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined) return responseEncoder.encode(PutResultSchema, { ...done, header });
+      if (done.previous === undefined) return encodePutResult(done, header);
       return this.#buildWhenRoom(
         call,
         hold,
@@ -151,8 +148,7 @@ export class Kv {
       return this.#reject(call, { kind: "deleteRange", request }, RESPONSE_TOO_LARGE);
     const respond = (done: OpenWrite<DeleteRangeResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
-      if (done.previous === undefined)
-        return responseEncoder.encode(DeleteRangeResultSchema, { ...done, header });
+      if (done.previous === undefined) return encodeMessage(DeleteRangeResultSchema, { ...done, header });
       return this.#buildWhenRoom(
         call,
         hold,
@@ -212,10 +208,7 @@ export class Kv {
       if (machine.auth.isEnabled) checkProposal(machine, caller, { kind: "range", request });
       const found = machine.kv.openRange(request);
       const header = this.#context.headers.fill(found.header);
-      const whole =
-        found.rest === undefined
-          ? responseEncoder.encode(RangeResultSchema, { ...found, header })
-          : undefined;
+      const whole = found.rest === undefined ? encodeRangeResult(found, header) : undefined;
       const bytes = whole?.length ?? this.#estimateRangeBytes(request, call);
       if (call.reservation?.take(bytes) === false) return this.#readRangeLater(request, call, bytes);
       if (whole !== undefined) return whole;
@@ -272,15 +265,13 @@ export class Kv {
   *#readAndEncodeTxn(steps: Steps<TxnResult>): Steps<EncodedMessage> {
     const done = yield* steps;
     const header = this.#context.headers.fill(done.header);
-    return isShortTxn(done)
-      ? responseEncoder.encode(TxnResultSchema, { ...done, header })
-      : yield* encodeTxnInSteps(done, header);
+    return isShortTxn(done) ? encodeTxnResult(done, header) : yield* encodeTxnInSteps(done, header);
   }
 
   #encodeAppliedTxn(done: TxnResult, call: ServerCall, hold: CompactionHold): EncodedResponse {
     const header = this.#context.headers.fill(done.header);
     return isShortTxn(done)
-      ? responseEncoder.encode(TxnResultSchema, { ...done, header })
+      ? encodeTxnResult(done, header)
       : this.#buildWhenRoom(call, hold, { case: "responseTxn", value: done }, encodeTxnInSteps(done, header));
   }
 

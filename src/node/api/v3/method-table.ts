@@ -1,6 +1,7 @@
 /** Binds the generated methods to their handlers, and runs the call checks before each handler. */
 
 import {
+  create,
   type DescMessage,
   type DescMethodBiDiStreaming,
   type DescMethodServerStreaming,
@@ -18,12 +19,12 @@ import {
   serverStream,
   unary,
 } from "#wire/grpc/service.ts";
+import { encodeMessage } from "#wire/proto/codec.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { type EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
 import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import type { CallChecks } from "./call-checks.ts";
 import { decodeRequest } from "./decode-request.ts";
-import { responseEncoder } from "./response-encoder.ts";
 import type { ResponseHeaders } from "./response-headers.ts";
 
 type Handler<I extends DescMessage, Response> = (
@@ -56,7 +57,7 @@ export class MethodTable {
     handler: Handler<I, MessageInitShape<O>>,
     options: UnaryOptions<MessageShape<I>> = {},
   ): void {
-    this.#addUnary(method, (response) => responseEncoder.encode(method.output, response), handler, options);
+    this.#addUnary(method, (response) => encodeMessage(method.output, response), handler, options);
   }
 
   /**
@@ -69,9 +70,9 @@ export class MethodTable {
     options: UnaryOptions<MessageShape<I>> = {},
   ): void {
     const encode = (response: MessageInitShape<O>): Uint8Array => {
-      const message = response as Message & { header?: ResponseHeader };
+      const message: Message & { header?: ResponseHeader } = create(method.output, response);
       const header = this.#headers.fill(message.header);
-      return responseEncoder.encode<DescMessage>(method.output, { ...message, header });
+      return encodeMessage<DescMessage>(method.output, { ...message, header });
     };
     this.#addUnary(method, encode, handler, options);
   }
@@ -102,7 +103,7 @@ export class MethodTable {
   ): void {
     const bound = serverStream(
       (bytes) => decodeRequest(method.input, bytes),
-      (response: MessageInitShape<O>) => responseEncoder.encode(method.output, response),
+      (response: MessageInitShape<O>) => encodeMessage(method.output, response),
       (request, stream) => {
         this.#checks.check(stream.call, "stream", isForLearners);
         handler(request, stream);
@@ -117,7 +118,7 @@ export class MethodTable {
   ): void {
     const bound = bidiStream(
       (bytes) => decodeRequest(method.input, bytes),
-      (response: MessageInitShape<O>) => responseEncoder.encode(method.output, response),
+      (response: MessageInitShape<O>) => encodeMessage(method.output, response),
       (stream) => {
         this.#checks.check(stream.call, "stream", false);
         handler(stream);

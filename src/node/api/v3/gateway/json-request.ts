@@ -18,8 +18,11 @@ import { JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { DEPTH_MAX, encodeMessage } from "#wire/proto/codec.ts";
 import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
-/** A request may contain one JSON value for this many bytes of the size limit, which makes 65,536 values by default. */
-const BYTES_PER_VALUE = 128;
+/**
+ * A request may contain one JSON value for this many bytes of the size limit, which makes 16,384 values by default.
+ * Parsing cannot be interrupted, and takes about 40 ms for that many.
+ */
+const BYTES_PER_VALUE = 512;
 const VALUES_MIN = 1024;
 
 /** An error message may quote the request, so it is cut to this length. */

@@ -1,3 +1,0 @@
-import { PooledEncoder } from "#wire/proto/pooled-encoder.ts";
-
-export const responseEncoder = new PooledEncoder();
