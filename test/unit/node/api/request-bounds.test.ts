@@ -110,6 +110,7 @@ test.each([
   ["operations with a request", TXN, "12020a00", 128 * 128, RPC_ERRORS.tooManyOps],
   ["operations that repeat their request", TXN, "12040a001200", 64 * 128, RPC_ERRORS.tooManyOps],
   ["repetitions of a nested message", RESIGN, "0a00", 1024, RPC_ERRORS.requestTooLarge],
+  ["repetitions of an unknown field", RESIGN, "7800", 1024, RPC_ERRORS.requestTooLarge],
   ["peer URLs of a new member", MEMBER_ADD, "0a00", 64, RPC_ERRORS.memberBadUrls],
   ["peer URLs of an existing member", MEMBER_UPDATE, "1200", 64, RPC_ERRORS.memberBadUrls],
 ])("too many %s are rejected before they are decoded", (_title, rpc, field, countMax, error) => {
