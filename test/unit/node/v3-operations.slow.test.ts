@@ -171,9 +171,11 @@ describe("one member", () => {
     });
     for (const revision of [2n, 3n])
       await node.v3.node.propose("compaction", create(CompactionRequestSchema, { revision }));
+    const appliedMs = performance.now();
     hash.resolve(7);
-    const [firstMs = Number.NaN, secondMs = Number.NaN] = hashStartsMs;
-    expect(secondMs - firstMs).toBeGreaterThan(450);
+    // The second compaction then goes ahead without a hash of its own.
+    expect(hashStartsMs).toHaveLength(1);
+    expect(appliedMs - Math.min(...hashStartsMs)).toBeGreaterThan(450);
   });
 
   test("compacts automatically with a periodic retention", async () => {
