@@ -28,6 +28,7 @@ test.each([
   ["a long number in a stream", "lease/keepalive", `{"ID":${DIGITS}}`, "characters in numeric literal"],
   ["a long enum name", "kv/range", `{"sort_order":"${DIGITS}"}`, "cannot decode enum"],
   ["a long field name", "kv/range", `{"${DIGITS}":1}`, "bytes in a name"],
+  ["a huge number as a key", "kv/range", '{"key":9007199254740993}', "cannot decode field"],
   ["too many values", "kv/txn", JSON.stringify({ success: times(17_000, {}) }), "max of 16384 values"],
   [
     "too many peer URLs",

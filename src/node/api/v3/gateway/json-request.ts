@@ -68,9 +68,12 @@ export function* encodeJsonRequest(
   }
 }
 
-/** A reviver that quotes a number beyond 2^53, such as a lease ID, so that it is not rounded. */
+/** A reviver that turns an integer beyond 2^53, such as a lease ID, into a bigint, so that it is not rounded. */
 function keepDigits(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
-  return typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER ? context?.source : value;
+  if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
+  const { source = "" } = context ?? {};
+  // Any other form of such a number is invalid, but only in a known field.
+  return QUOTED_INTEGER.test(source) ? BigInt(source) : Number.POSITIVE_INFINITY;
 }
 
 /**
@@ -92,8 +95,10 @@ function normalizeMessage(schema: DescMessage, json: JsonValue): JsonValue {
 
 function normalizeValue({ name, message, scalar }: DescField, value: JsonValue): JsonValue {
   if (message !== undefined) return normalizeMessage(message, value);
+  const isWide = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
+  if (typeof value === "bigint") return isWide ? String(value) : Number(value);
   if (typeof value !== "string") return value;
-  if ((scalar === ScalarType.INT64 || scalar === ScalarType.UINT64) && !QUOTED_INTEGER.test(value))
+  if (isWide && !QUOTED_INTEGER.test(value))
     throw new Error(`${name} must be a 64-bit decimal integer, not ${quoteStart(value)}`);
   // The library needs no padding, so it would take a key such as `foo`, which was never encoded, for another key.
   if (
