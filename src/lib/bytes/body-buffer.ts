@@ -1,5 +1,5 @@
 /** Collects the chunks of a body. Small chunks are merged, because each one costs about 200 bytes besides its content. */
-import type { IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
 
 /** Every `GROUP_CHUNKS` chunks are merged into one, unless together they are larger than `MERGED_BYTES_MAX`. */
 const GROUP_CHUNKS = 64;
@@ -43,13 +43,11 @@ export class BodyBuffer {
 }
 
 /** Reads a whole body. @throws Error if it is cut off or longer than `bytesMax`. */
-export async function readBody(message: IncomingMessage, bytesMax: number): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of message as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`the response is longer than ${bytesMax} bytes`);
-    chunks.push(chunk);
+export async function readBody(stream: Readable, bytesMax: number): Promise<Buffer> {
+  const body = new BodyBuffer();
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    body.push(chunk);
+    if (body.length > bytesMax) throw new Error(`the response is longer than ${bytesMax} bytes`);
   }
-  return Buffer.concat(chunks, bytes);
+  return body.take();
 }

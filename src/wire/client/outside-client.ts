@@ -7,7 +7,8 @@ import { readFileSync } from "node:fs";
 import type { OutgoingHttpHeaders } from "node:http";
 import { callbackify } from "node:util";
 import { Agent, type Dispatcher, interceptors } from "undici";
-import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
+import { readBody } from "#lib/bytes/body-buffer.ts";
+import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import type { TlsFiles } from "../pki/tls.ts";
 import { chooseTrust } from "../pki/trust.ts";
@@ -112,6 +113,7 @@ export class HttpClient {
       let reason = timedOut ? { problem: String(timeout.signal.reason) } : explainNetworkFailure(cause);
       // undici's error for a bad Location does not mention the redirect.
       if (reason.problem.startsWith("Invalid URL")) reason = { problem: BAD_REDIRECT };
+      else if (isParserFailure(cause)) reason = { problem: "it sent an invalid HTTP response" };
       // With TLS 1.3, a server rejects a client after the handshake, often without an alert.
       if (reason === CLOSED && url.protocol === "https:" && this.#options.tls?.().cert === undefined)
         reason = suggestClientCertificate();
@@ -149,7 +151,6 @@ async function send(
         socket.on("error", () => undefined);
         return done(null, socket);
       }),
-    maxResponseSize: RESPONSE_BYTES_MAX,
     // These two only limit silence, so a server could keep us waiting with a trickle. `signal` has the deadline.
     headersTimeout: 0,
     bodyTimeout: 0,
@@ -161,26 +162,42 @@ async function send(
   signal.throwIfAborted();
   signal.addEventListener("abort", stop);
   try {
-    const response = await agent.compose(addRoute, interceptors.redirect({ maxRedirections })).request({
-      origin: url.origin,
-      path: url.pathname + url.search,
-      method,
-      headers: Object.entries(
-        normalizeHeaders({ ...buildBasicAuthHeader("authorization", url), ...request.headers }),
-      ).flat(),
-      body: request.body ?? null,
-    });
-    const bytes = await response.body.arrayBuffer();
+    const response = await agent
+      .compose(addRoute, dropInterimResponses, interceptors.redirect({ maxRedirections }))
+      .request({
+        origin: url.origin,
+        path: url.pathname + url.search,
+        method,
+        headers: Object.entries(
+          normalizeHeaders({ ...buildBasicAuthHeader("authorization", url), ...request.headers }),
+        ).flat(),
+        body: request.body ?? null,
+      });
+    const bytes = await readBody(response.body, RESPONSE_BYTES_MAX);
     return {
       status: response.statusCode,
       headers: normalizeHeaders(response.headers),
       bytes: new Uint8Array(bytes),
-      body: Buffer.from(bytes).toString(),
+      body: bytes.toString(),
     };
   } finally {
     signal.removeEventListener("abort", stop);
     stop();
   }
+}
+
+/** The redirect interceptor remembers every response, so an endless series of `103 Early Hints` would fill the memory. */
+const dropInterimResponses: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
+  const onHeaders = handler.onHeaders?.bind(handler);
+  handler.onHeaders = (status, ...rest) => status < 200 || (onHeaders?.(status, ...rest) ?? true);
+  return dispatch(options, handler);
+};
+
+/** undici rejects an unrequested `100 Continue`, a status below 100 and a header called `constructor` with obscure errors. */
+function isParserFailure(error: unknown): boolean {
+  const code = getErrorCode(error);
+  if (code === "UND_ERR_SOCKET") return getErrorMessage(error) === "bad response";
+  return code === "ERR_ASSERTION" || (error instanceof TypeError && code === "");
 }
 
 /** Puts the names in lower case, and joins the values of a repeated header with commas. */

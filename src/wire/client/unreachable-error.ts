@@ -10,7 +10,6 @@ import {
 } from "#lib/errors.ts";
 import { getSettingName } from "#lib/flags/setting-name.ts";
 import { describeRoute } from "./choose-proxy.ts";
-import { RESPONSE_BYTES_MAX } from "./http-client.ts";
 
 /** No complete response arrived. `reason` is the message without the URL, such as "connection refused". */
 export class UnreachableError extends EnvironmentError {
@@ -61,7 +60,6 @@ const getProblemsByCode = (): Readonly<Record<string, Problem>> => ({
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: describeUnknownAuthority(),
   UND_ERR_SOCKET: CLOSED,
   UND_ERR_RES_CONTENT_LENGTH_MISMATCH: CLOSED,
-  UND_ERR_RES_EXCEEDED_MAX_SIZE: { problem: `the response is longer than ${RESPONSE_BYTES_MAX} bytes` },
   CERT_HAS_EXPIRED: { problem: "its certificate has expired" },
   ERR_TLS_CERT_ALTNAME_INVALID: { problem: "its certificate is for another name" },
   ERR_SSL_WRONG_VERSION_NUMBER: {

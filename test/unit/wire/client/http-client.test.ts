@@ -61,6 +61,32 @@ test("HttpClient sends a form and returns the status, headers and body", async (
   expect(answer.headers["x-etcd-index"]).toBe("7");
 });
 
+/** Answers every request with exactly this text. */
+function serveRaw(text: string): Promise<URL> {
+  return listen(
+    createTcpServer((socket) => socket.on("error", () => {}).once("data", () => socket.end(text))),
+  );
+}
+
+test("interim responses do not count as redirects, whose number is limited", async () => {
+  const target = await serve((_request, response) => response.end("there"));
+  const hints = "HTTP/1.1 103 Early Hints\r\n\r\n".repeat(50);
+  const url = await serveRaw(
+    `${hints}HTTP/1.1 307 Moved\r\nLocation: ${target.href}\r\nContent-Length: 0\r\n\r\n`,
+  );
+  expect(await client().request(url, { method: "GET", timeoutMs: 5000 })).toMatchObject({ body: "there" });
+});
+
+test.for(["100 Continue", "200 OK\r\nconstructor: x"])(
+  "a response that undici cannot read is called invalid: %j",
+  async (head) => {
+    const url = await serveRaw(`HTTP/1.1 ${head}\r\nContent-Length: 0\r\n\r\n`);
+    expect(await catchReason(client().request(url, { method: "GET", timeoutMs: 5000 }))).toBe(
+      "it sent an invalid HTTP response",
+    );
+  },
+);
+
 test("redirects are followed, up to a limit", async () => {
   const targets: Record<string, string> = { "/": "/there", "/a": "/b", "/b": "/a", "/ftp": "ftp://x/" };
   const url = await serve((request, response) => {
