@@ -48,8 +48,13 @@ const NATIVE_PACKAGES = [
 ];
 /** The IDs of the bundler's own modules start with a null character. */
 const PACKAGE_FOLDER = /^[^\0]*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
-/** acme-client still exports its deprecated `forge` API, which we never call. It would bring all of node-forge. */
-const UNUSED_MODULES = { "./crypto/forge": false } as const;
+const UNUSED_MODULES = {
+  // acme-client still exports its deprecated `forge` API, which we never call. It would bring all of node-forge.
+  "./crypto/forge": false,
+  // undici would install its global dispatcher in a program that imports our API, which breaks a newer undici there.
+  "./lib/global": false,
+  "../../global": false,
+} as const;
 
 /**
  * Returns the options for one bundle.
