@@ -128,7 +128,7 @@ export class Kv {
           : this.#context.proposer.propose("put", request, call),
       );
     if (!request.prevKv)
-      return propose().then((done) => encodePutResult(done, this.#context.headers.fill(done.header)));
+      return propose().then((put) => encodePutResult(put, this.#context.headers.fill(put.header)));
     const respond = (done: OpenWrite<PutResult>, hold: CompactionHold): EncodedResponse => {
       const header = this.#context.headers.fill(done.header);
       if (done.previous === undefined) return encodePutResult(done, header);

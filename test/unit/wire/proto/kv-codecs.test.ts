@@ -32,22 +32,23 @@ function draw<S extends DescMessage>(random: Random, schema: S): MessageShape<S>
   return drawMessage(random, schema) as MessageShape<S>;
 }
 
-function expectBytes<S extends DescMessage>(bytes: Uint8Array, schema: S, message: MessageShape<S>): void {
-  expect(toHex(bytes)).toBe(toHex(encodeMessage(schema, message)));
-}
+const encodeToHex = <S extends DescMessage>(schema: S, message: MessageShape<S>): string =>
+  toHex(encodeMessage(schema, message));
 
 test("values and responses get the library's bytes", () => {
   const random = new Random(1);
   for (let run = 0; run < RUNS; run++) {
     const kv = draw(random, KeyValueSchema);
-    expectBytes(encodeKeyValue(kv), KeyValueSchema, kv);
+    expect(toHex(encodeKeyValue(kv))).toBe(encodeToHex(KeyValueSchema, kv));
     const header = draw(random, rpc.ResponseHeaderSchema);
     const range = draw(random, RangeResultSchema);
-    expectBytes(encodeRangeResult(range, header), RangeResultSchema, { ...range, header });
+    expect(toHex(encodeRangeResult(range, header))).toBe(
+      encodeToHex(RangeResultSchema, { ...range, header }),
+    );
     const put = draw(random, PutResultSchema);
-    expectBytes(encodePutResult(put, header), PutResultSchema, { ...put, header });
+    expect(toHex(encodePutResult(put, header))).toBe(encodeToHex(PutResultSchema, { ...put, header }));
     const txn = draw(random, TxnResultSchema);
-    expectBytes(encodeTxnResult(txn, header), TxnResultSchema, { ...txn, header });
+    expect(toHex(encodeTxnResult(txn, header))).toBe(encodeToHex(TxnResultSchema, { ...txn, header }));
   }
 });
 
@@ -64,7 +65,7 @@ test("log entries get the library's bytes, and only puts and transactions are de
       ...request,
     });
     const bytes = encodeEntry(entry);
-    expectBytes(bytes, InternalRaftRequestSchema, entry);
+    expect(toHex(bytes)).toBe(encodeToHex(InternalRaftRequestSchema, entry));
     const expected = "compaction" in request ? undefined : decodeMessage(InternalRaftRequestSchema, bytes);
     expect(decodeKvEntry(bytes)).toEqual(expected);
   }
