@@ -34,7 +34,8 @@ function describeParsedField(field: protobuf.Field): object {
     number: field.id,
     type: field.resolvedType ? getName(field.resolvedType) : field.type,
     isList: field.repeated,
-    isOptional: !isNested && field.hasPresence,
+    // Despite its type, `hasPresence` may be the field's oneof.
+    isOptional: !isNested && Boolean(field.hasPresence as unknown),
     oneof,
   };
 }
