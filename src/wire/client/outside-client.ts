@@ -143,10 +143,17 @@ async function send(
     const headers = [...(options.headers as string[]), ...Object.entries(route.headers).flat()];
     return dispatch({ ...options, path: route.pathPrefix + options.path, headers }, handler);
   };
+  // undici reports errors with `queueMicrotask`, which Jest's fake timers stop. So we take two of them at their source.
+  let fail: (error: unknown) => void;
+  const failure = new Promise<never>((_resolve, reject) => (fail = reject));
+  failure.catch(() => undefined);
   const agent = new Agent({
     connect: (_options, done) =>
       callbackify(route.connect)((error, socket) => {
-        if (error !== null) return done(error, null);
+        if (error !== null) {
+          fail(error);
+          return done(error, null);
+        }
         // undici only listens for errors once its parser is compiled, and an error before that would end the process.
         socket.on("error", () => undefined);
         return done(null, socket);
@@ -158,11 +165,14 @@ async function send(
   });
   const maxRedirections = request.redirect === "manual" ? 0 : REDIRECTS_MAX;
   // undici's own `signal` option has no effect until the request is being sent.
-  const stop = (): void => void agent.destroy();
+  const stop = (): void => {
+    fail(signal.reason);
+    void agent.destroy();
+  };
   signal.throwIfAborted();
   signal.addEventListener("abort", stop);
   try {
-    const response = await agent
+    const responding = agent
       .compose(addRoute, dropInterimResponses, interceptors.redirect({ maxRedirections }))
       .request({
         origin: url.origin,
@@ -173,7 +183,8 @@ async function send(
         ).flat(),
         body: request.body ?? null,
       });
-    const bytes = await readBody(response.body, RESPONSE_BYTES_MAX);
+    const response = await Promise.race([responding, failure]);
+    const bytes = await Promise.race([readBody(response.body, RESPONSE_BYTES_MAX), failure]);
     return {
       status: response.statusCode,
       headers: normalizeHeaders(response.headers),
