@@ -17,7 +17,7 @@ const TEXT = v.pipe(
   v.transform((text) => text.toWellFormed()),
 );
 const URLS = v.nullish(v.array(TEXT), () => []);
-/** As in Go, unknown fields are skipped, and null means absent. */
+/** Skips unknown fields and treats null as absent, because Go does the same. */
 const CONTEXT = v.pipe(
   v.unknown(),
   v.check((input) => !Array.isArray(input)),

@@ -41,7 +41,7 @@ function toPlainFields(fields: object, depth: number): Record<string, unknown> {
   return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, toPlainValue(value, depth)]));
 }
 
-/** As in etcd, an error is its message, and bytes are base64. A bigint is text, because JSON readers round large numbers. */
+/** Logs an error as its message and bytes as base64, like etcd. A bigint becomes text, because JSON readers would round it. */
 function toPlainValue(value: unknown, depth: number): unknown {
   if (typeof value === "string") return truncate(value, FIELD_LENGTH_MAX);
   if (typeof value === "bigint") return value.toString();

@@ -1,4 +1,4 @@
-/** Builds the messages of the serving path as literals, because `create` would add a sixth to the time of a range. Pure. */
+/** Builds the messages of the serving path as literals, because `create` took 6 % of the time in a profile of ranges. Pure. */
 import type { OpResult, PutResult, RangeResult, TxnResult } from "#wire/proto/gen/results_pb.ts";
 import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 
