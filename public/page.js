@@ -1,8 +1,8 @@
 /**
  * Live updates. Pages are readable without this script.
  *
- * The server renders every update. The script patches the DOM node by node to preserve focus, selection, open
- * details and selected tabs.
+ * When the server reports a change, the script fetches the page again. It patches the DOM node by node to preserve
+ * focus, selection, open details and selected tabs.
  */
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
@@ -11,6 +11,7 @@ const spoken = /** @type {HTMLElement} */ (document.getElementById("spoken"));
 
 /** Browsers do not reconnect after a response that is not a stream, such as a proxy's 502, so we retry ourselves. */
 const RETRY_MS = 5000;
+const UPDATE_TIMEOUT_MS = 15_000;
 
 /**
  * @param {string} text
@@ -31,24 +32,52 @@ function listen() {
   if (document.hidden) return;
   const source = new EventSource(location.pathname);
   events = source;
-  source.addEventListener("open", () => setStatus("Updates live", "good"));
-  source.addEventListener("view", (event) => show(event.data));
-  source.addEventListener("over", (event) => {
-    source.close();
-    document.removeEventListener("visibilitychange", listen);
-    show(event.data);
-    setStatus("", "");
-  });
+  source.addEventListener("change", () => void updateWhileStale());
   source.addEventListener("error", () => {
     setStatus("Reconnecting…", "bad");
     if (source.readyState === EventSource.CLOSED) setTimeout(listen, RETRY_MS);
   });
 }
 
-/** @param {string} data */
-function show(data) {
-  const next = document.createElement("main");
-  next.innerHTML = JSON.parse(data);
+let isStale = false;
+let isUpdating = false;
+
+/** Fetches one update at a time, so that an older one never replaces a newer one. */
+async function updateWhileStale() {
+  isStale = true;
+  if (isUpdating) return;
+  isUpdating = true;
+  try {
+    while (isStale) {
+      isStale = false;
+      await update();
+    }
+  } catch {
+    setStatus("Reconnecting…", "bad");
+    events?.close();
+    setTimeout(listen, RETRY_MS);
+  }
+  isUpdating = false;
+}
+
+async function update() {
+  const response = await fetch(location.pathname, {
+    headers: { Accept: "text/html" },
+    signal: AbortSignal.timeout(UPDATE_TIMEOUT_MS),
+  });
+  const next = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("main");
+  const isGone = response.status === 404;
+  if (next === null || !(response.ok || isGone)) throw new Error(`the update has status ${response.status}`);
+  show(next);
+  if (isGone) {
+    events?.close();
+    document.removeEventListener("visibilitychange", listen);
+    setStatus("", "");
+  } else if (events?.readyState === EventSource.OPEN) setStatus("Updates live", "good");
+}
+
+/** @param {HTMLElement} next */
+function show(next) {
   const before = main.querySelector("h1")?.textContent;
   const selected = [...main.querySelectorAll(".tabs input:checked")];
   patch(next, main);

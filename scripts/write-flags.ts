@@ -1,14 +1,10 @@
-/**
- * Generates the pages of the commands and the HTTP API in docs/reference, public/openapi.json and the client's schemas from
- * their definitions.
- */
+/** Generates public/openapi.json, and the pages of the commands and the HTTP API in docs/reference. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CLI_COMMANDS } from "#cli/run.ts";
 import { buildCommandPage } from "./reference/command-page.ts";
 import { buildCtlPage } from "./reference/ctl-page.ts";
 import { buildNodePage } from "./reference/node-page.ts";
-import { buildClientSchemas } from "./reference/openapi/client-schemas.ts";
 import { buildOpenApiDocument } from "./reference/openapi/document.ts";
 import { buildHttpApiPage, buildHttpObjectsPage } from "./reference/openapi/http-api-page.ts";
 import { root } from "./tools.ts";
@@ -30,9 +26,7 @@ export async function generateReferencePages(): Promise<ReadonlyMap<string, stri
       `docs/reference/${name}.md`,
       `${[...blocks, NOTICE].join("\n\n")}\n`,
     ]),
-  )
-    .set("public/openapi.json", `${JSON.stringify(buildOpenApiDocument(), undefined, 2)}\n`)
-    .set("src/client/http/response-schemas.ts", buildClientSchemas());
+  ).set("public/openapi.json", `${JSON.stringify(buildOpenApiDocument(), undefined, 2)}\n`);
 }
 
 if (import.meta.main)

@@ -25,6 +25,14 @@ import {
   IDEMPOTENCY_KEY_FORM,
   REPLAYED_HEADER,
 } from "#wire/discovery/protocol.ts";
+import {
+  MEMBER_CHANGE,
+  PURGE_RESULT,
+  STORAGE_USE,
+  TOKEN_DETAILS,
+  TOKEN_LIST,
+  TOKEN_STATUS,
+} from "#wire/discovery/response-schemas.ts";
 import type { MemberChange, TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
@@ -41,14 +49,6 @@ import type {
   WaitOptions,
 } from "./client-types.ts";
 import { excerpt } from "./http/excerpt.ts";
-import {
-  MEMBER_CHANGE,
-  PURGE_RESULT,
-  STORAGE_USE,
-  TOKEN_DETAILS,
-  TOKEN_LIST,
-  TOKEN_STATUS,
-} from "./http/response-schemas.ts";
 import {
   createNoStatusError,
   requestStatus,

@@ -1,16 +1,7 @@
 /** Builds public/openapi.json, which the service serves with its own URL in `servers`. */
-import { getV2ErrorStatus, JSON_TYPE } from "#discovery/http/v2-error.ts";
-import {
-  CAUSES,
-  CHALLENGE,
-  KEYS_ROUTE,
-  OPERATIONS,
-  type Operation,
-  PAGES,
-  PATH_PARAMETERS,
-  type Table,
-} from "./operations.ts";
-import { integer, ref, SCHEMAS, type Schema, text } from "./schemas.ts";
+import { getV2ErrorStatus, JSON_TYPE } from "#discovery/http/responses.ts";
+import { CAUSES, CHALLENGE, OPERATIONS, type Operation, PAGES, PATH_PARAMETERS } from "./operations.ts";
+import { integer, ref, SCHEMAS, type Schema, type Table, text } from "./schemas.ts";
 
 export const KEYS = {
   newKey: "a key from --new-key, if the service has that flag",
@@ -80,7 +71,7 @@ function buildOperation(operation: Operation, method: string, tag: string): obje
 }
 
 function buildResponses({
-  route,
+  hasEtcdErrors = false,
   query,
   statuses = [200],
   result,
@@ -93,9 +84,9 @@ function buildResponses({
     content: buildContent(content),
   });
   const failures = [...Map.groupBy(errors, getV2ErrorStatus)].map(([status, names]) => {
-    const isPlain = route !== KEYS_ROUTE || query?.["domain"] !== undefined;
+    const isPlain = !hasEtcdErrors || query?.["domain"] !== undefined;
     const content = {
-      ...(route === KEYS_ROUTE && { [JSON_TYPE]: ref("Error") }),
+      ...(hasEtcdErrors && { [JSON_TYPE]: ref("Error") }),
       ...(isPlain && { "text/plain": text("the explanation") }),
     };
     const causes = names.map((name) => CAUSES[name]).join("; ");

@@ -1,5 +1,5 @@
 /** The reference pages of the HTTP API, from the same operations and schemas as `/openapi.json`. */
-import { DISCOVERY_V2_ERRORS, type V2RejectionName } from "#discovery/http/v2-error.ts";
+import { DISCOVERY_V2_ERRORS, type V2RejectionName } from "#discovery/http/responses.ts";
 import { code, prose, table } from "../markdown.ts";
 import { KEYS, PAGES_NOTE } from "./document.ts";
 import { CAUSES, CUSTOM_TOKEN, OPERATIONS, type Operation } from "./operations.ts";

@@ -10,28 +10,28 @@ import {
   STORAGE_PARAMETERS,
 } from "#discovery/http/admin.ts";
 import { OWNER_KEY_HEADER } from "#discovery/http/context.ts";
-import { MEMBERS_ROUTE } from "#discovery/http/members.ts";
+import { CUSTOM_SIZE_PARAMETERS } from "#discovery/http/custom-token.ts";
+import { EDIT_PARAMETERS } from "#discovery/http/members.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
+import type { ParameterSchema } from "#discovery/http/parameters.ts";
+import { JSON_TYPE, type V2RejectionName } from "#discovery/http/responses.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
-import { JSON_TYPE, type V2RejectionName } from "#discovery/http/v2-error.ts";
-import type { FlagTable } from "#lib/flags/flags.ts";
+import { READ_MEMBER_PARAMETERS, READ_TOKEN_PARAMETERS, REGISTER_PARAMETERS } from "#discovery/http/token.ts";
 import {
   IDEMPOTENCY_HEADER,
   IDEMPOTENCY_KEY,
   LIFETIME_HEADER,
   REPLAYED_HEADER,
 } from "#wire/discovery/protocol.ts";
-import { boolean, integer, ref, type Schema, text } from "./schemas.ts";
-
-export type Table = Readonly<Record<string, Schema>>;
+import { integer, ref, type Schema, type Table, text, toParameterTable } from "./schemas.ts";
 
 export interface Operation {
   readonly id: string;
   /** If there are several methods, they all do the same. */
   readonly methods: readonly string[];
   readonly path: string;
-  /** The path in app.ts, if it differs from `path`. */
-  readonly route?: string;
+  /** Set for the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
+  readonly hasEtcdErrors?: boolean;
   readonly summary: string;
   readonly description?: string;
   /** The key that the operation takes in `Authorization`. Only an admin key is always required. */
@@ -61,12 +61,6 @@ export const PAGES: Readonly<Record<string, string>> = {
   "/about": "details for quorate doctor",
 };
 
-/** The routes to which only the forms of those pages post. */
-export const FORMS: readonly string[] = [MEMBERS_ROUTE];
-
-/** The route of the discovery protocol, whose errors are etcd's JSON. All other errors are plain text. */
-export const KEYS_ROUTE = "/*";
-
 export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
   invalidField: "invalid, conflicting or unsupported value",
   invalidForm: "malformed form",
@@ -95,25 +89,14 @@ export const PATH_PARAMETERS: Table = {
   member: { ...text("etcd's member ID"), pattern: "^[0-9a-f]{1,16}$" },
 };
 
-function fromFlags(flags: FlagTable): Table {
-  const types: Readonly<Record<string, string>> = { bool: "boolean", int: "integer" };
-  return Object.fromEntries(
-    Object.entries(flags).map(([name, { type, help, choices, fallback, shown }]) => [
-      name,
-      {
-        type: types[type] ?? "string",
-        description: type === "time.Duration" ? `${help}, such as \`90m\` or \`2d\`` : help,
-        ...(choices && { enum: choices }),
-        ...(type === "int" && shown !== "" && { default: fallback }),
-      },
-    ]),
-  );
+/** Describes parameters that may be in the query or in the body. */
+function inQueryOrForm(schema: ParameterSchema): Pick<Operation, "query" | "form"> {
+  const table = toParameterTable(schema);
+  return { query: table, form: table };
 }
 
 const PLAIN = "text/plain";
 const json = (name: string): Table => ({ [JSON_TYPE]: ref(name) });
-/** A query parameter whose value does not matter, so `?status` equals `?status=true`. */
-const variant = (description: string): Schema => ({ ...text(description), enum: ["", "true"] });
 
 const WARNING = { "X-Quorate-Warning": text("advice about a risky setting") };
 const LIFETIME = {
@@ -140,20 +123,7 @@ const WRITE_ERRORS = [
 ] as const;
 const ADMIN_ERRORS = ["unauthorized", "readOnly", "tooManyRequests", "unavailable"] as const;
 
-const WAIT = {
-  wait: boolean("waits for one registration; the body is empty after --wait-timeout"),
-  waitIndex: integer("index to start waiting from; by default, only new registrations are returned"),
-};
-const REGISTRATION = {
-  value: text("the member, as `NAME=PEER_URL[,NAME=PEER_URL…]`"),
-  prevExist: boolean("if true, the member must be registered already"),
-};
-const CUSTOM_SIZE = {
-  value: integer("number of voting members"),
-  label: NEW_PARAMETERS.label,
-  prevExist: boolean("whether the token must exist already, or must not"),
-};
-const KEYS = { route: KEYS_ROUTE, result: json("Event"), resultHeaders: INDEX, errors: READ_ERRORS };
+const KEYS = { hasEtcdErrors: true, result: json("Event"), resultHeaders: INDEX, errors: READ_ERRORS };
 const DELETE = {
   ...KEYS,
   methods: ["DELETE"],
@@ -169,13 +139,7 @@ const TOKEN: readonly Operation[] = [
     path: "/{token}",
     summary: "Read a token",
     description: `Lists the token's registrations. To get another response, add one of the parameters \`status\`, \`domain\`, \`signed\` and \`wait\`. The header \`Accept: ${STATUS_TYPE}\` has the same effect as \`status\`, and a browser gets the token's web page.`,
-    query: {
-      status: variant("returns the progress, warnings and refusals"),
-      domain: variant("returns the DNS domain; its errors are plain text"),
-      signed: variant("returns the messages of a signed token"),
-      ...WAIT,
-      sorted: boolean("sorts by member ID instead of arrival"),
-    },
+    query: toParameterTable(READ_TOKEN_PARAMETERS),
     result: {
       [JSON_TYPE]: { anyOf: [ref("Event"), ref("SignedState")] },
       [STATUS_TYPE]: ref("Status"),
@@ -194,8 +158,7 @@ const TOKEN: readonly Operation[] = [
     summary: "Register a member",
     description:
       "The parameters `ttl`, `prevValue`, `prevIndex`, `dir` and `refresh` of etcd's v2 API are not supported, and cause an error.",
-    query: REGISTRATION,
-    form: REGISTRATION,
+    ...inQueryOrForm(REGISTER_PARAMETERS),
     statuses: [201],
     resultHeaders: { ...INDEX, ...WARNING },
     errors: WRITE_ERRORS,
@@ -208,7 +171,7 @@ const TOKEN: readonly Operation[] = [
     summary: "Read a registration",
     description:
       "A poll whose `waitIndex` is the registration's `createdIndex` confirms the founder, so that a complete token rejects its next registration. If the body is empty, the confirmation is not stored yet, and the client must poll again.",
-    query: { ...WAIT, recursive: boolean("if true, the poll does not confirm the founder") },
+    query: toParameterTable(READ_MEMBER_PARAMETERS),
   },
   { ...DELETE, id: "deleteMember", path: "/{token}/{member}", summary: "Delete a registration" },
 ];
@@ -223,16 +186,13 @@ export const CUSTOM_TOKEN: readonly Operation[] = TOKEN.map((operation) => ({
 
 const EDIT = {
   path: "/{token}/members/{name}",
-  route: `${MEMBERS_ROUTE}/:name`,
   key: "ownerKey",
   result: json("MemberChange"),
   errors: [...READ_ERRORS, "unauthorized", "tooManyRequests"],
 } as const;
-const PEER_URL = { url: text("the member's peer URL, such as `http://10.0.1.13:2380`; required") };
 
 const ADMIN = {
   path: "/admin/tokens/{token}",
-  route: "/admin/tokens/*",
   key: "adminKey",
   result: json("TokenDetails"),
   errors: [...ADMIN_ERRORS, "keyNotFound"],
@@ -256,8 +216,11 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/new",
       summary: "Create a token",
       key: "newKey",
-      query: NEW_PARAMETERS,
-      form: { ...NEW_PARAMETERS, key: text("the key for --new-key, instead of `Authorization`") },
+      query: toParameterTable(NEW_PARAMETERS),
+      form: {
+        ...toParameterTable(NEW_PARAMETERS),
+        key: text("the key for --new-key, instead of `Authorization`"),
+      },
       headers: {
         [IDEMPOTENCY_HEADER]: {
           ...text("secret of 32 to 255 characters; repeating the request with it returns the same token"),
@@ -271,7 +234,10 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
         ...OWNER_KEY,
         ...LIFETIME,
         ...WARNING,
-        [REPLAYED_HEADER]: boolean("true if an earlier request with this idempotency key created the token"),
+        [REPLAYED_HEADER]: {
+          type: "boolean",
+          description: "true if an earlier request with this idempotency key created the token",
+        },
       },
       errors: [
         ...FORM_ERRORS,
@@ -292,8 +258,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       summary: "Add or move a member of a DNS token",
       description:
         "The status is 201 for a new member. This only changes DNS, so the response lists the `etcdctl` steps that go with it.",
-      query: PEER_URL,
-      form: PEER_URL,
+      ...inQueryOrForm(EDIT_PARAMETERS),
       statuses: [200, 201],
       errors: [...EDIT.errors, "invalidForm", "bodyTooLarge"],
     },
@@ -312,7 +277,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       summary: "Send a signed message",
       description: "Only a message that creates its token needs a key.",
       key: "newKey",
-      query: { signed: variant("marks the request as a signed message") },
+      query: { signed: { ...text("marks the request as a signed message"), enum: ["", "true"] } },
       json: ref("Envelope"),
       result: json("SignedState"),
       resultHeaders: { ...INDEX, ...CHALLENGE },
@@ -327,8 +292,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       description:
         "Creates a token with a name that you choose. If it already exists with this size, the status is 200 instead of 201. After that, `/v2/keys/{path}` accepts the same requests as `/{token}`.",
       key: "newKey",
-      query: CUSTOM_SIZE,
-      form: CUSTOM_SIZE,
+      ...inQueryOrForm(CUSTOM_SIZE_PARAMETERS),
       statuses: [200, 201],
       resultHeaders: { ...INDEX, ...OWNER_KEY },
       errors: [...WRITE_ERRORS, "unauthorized"],
@@ -342,7 +306,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/admin/tokens",
       summary: "List tokens",
       key: "adminKey",
-      query: fromFlags(LIST_PARAMETERS),
+      query: toParameterTable(LIST_PARAMETERS),
       result: json("TokenList"),
       errors: [...ADMIN_ERRORS, "invalidField"],
     },
@@ -352,8 +316,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       id: "adminExtendToken",
       methods: ["PATCH"],
       summary: "Extend any token",
-      query: fromFlags(EXTEND_PARAMETERS),
-      form: fromFlags(EXTEND_PARAMETERS),
+      ...inQueryOrForm(EXTEND_PARAMETERS),
       errors: [...ADMIN.errors, ...FORM_ERRORS],
     },
     { ...ADMIN, id: "adminDeleteToken", methods: ["DELETE"], summary: "Delete any token" },
@@ -363,7 +326,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/admin/storage",
       summary: "List the networks that use the storage",
       key: "adminKey",
-      query: fromFlags(STORAGE_PARAMETERS),
+      query: toParameterTable(STORAGE_PARAMETERS),
       result: json("StorageUse"),
       errors: [...ADMIN_ERRORS, "invalidField"],
     },
@@ -373,8 +336,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/admin/storage/purge",
       summary: "Delete tokens and tombstones in bulk",
       key: "adminKey",
-      query: fromFlags(PURGE_PARAMETERS),
-      form: fromFlags(PURGE_PARAMETERS),
+      ...inQueryOrForm(PURGE_PARAMETERS),
       result: json("PurgeResult"),
       errors: [...ADMIN_ERRORS, ...FORM_ERRORS],
     },

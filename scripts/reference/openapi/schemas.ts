@@ -1,13 +1,16 @@
-/**
- * The JSON Schemas of the service's bodies. Those of `?status` and the admin API are derived from their interfaces. For the
- * others, the compiler compares the fields with the types that the service sends.
- */
-import { DISCOVERY_V2_ERRORS } from "#discovery/http/v2-error.ts";
+/** Converts the valibot schemas of the service's parameters and bodies to JSON Schema. */
+import { type ConversionConfig, toJsonSchema, toJsonSchemaDefs } from "@valibot/to-json-schema";
+import * as v from "valibot";
+import type { ParameterSchema } from "#discovery/http/parameters.ts";
+import { DISCOVERY_V2_ERRORS } from "#discovery/http/responses.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
-import { must } from "#lib/assert.ts";
-import { ANNOUNCEMENT_KINDS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
-import { DECLARED_OBJECTS, type FieldType } from "./declared-objects.ts";
+import { defineObject } from "#lib/schema.ts";
+import * as responses from "#wire/discovery/response-schemas.ts";
+import type { Envelope, SignedState } from "#wire/signed/messages.ts";
 
+const { BOOLEAN, INTEGER, TEXT, describe, describeOptional } = responses;
+
+/** The part of JSON Schema that the reference pages show. */
 export interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -16,125 +19,88 @@ export interface Schema {
   readonly format?: string;
   readonly pattern?: string;
   readonly default?: unknown;
-  readonly minimum?: number;
-  readonly maximum?: number;
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
-  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly properties?: Table;
   readonly required?: readonly string[];
 }
 
-interface Optional {
-  readonly optional: Schema;
-}
+export type Table = Readonly<Record<string, Schema>>;
 
-type Fields<T> = { readonly [K in keyof T & string]-?: undefined extends T[K] ? Optional : Schema };
+const toPointer = (name: string): string => `#/components/schemas/${name}`;
 
 export const text = (description: string): Schema => ({ type: "string", description });
 export const integer = (description: string): Schema => ({ type: "integer", description });
-export const boolean = (description: string): Schema => ({ type: "boolean", description });
-export const ref = (name: string): Schema => ({ $ref: `#/components/schemas/${name}` });
-const list = (items: Schema, description: string): Schema => ({ type: "array", items, description });
-const optional = (schema: Schema): Optional => ({ optional: schema });
+export const ref = (name: string): Schema => ({ $ref: toPointer(name) });
 
-function object<T>(fields: Fields<T>): Schema {
-  const entries = Object.entries<Schema | Optional>(fields);
-  return {
-    type: "object",
-    properties: Object.fromEntries(entries.map(([name, it]) => [name, "optional" in it ? it.optional : it])),
-    required: entries.filter(([, it]) => !("optional" in it)).map(([name]) => name),
-  };
-}
-
-/** The interfaces that have another name in the API's description. */
-const PUBLISHED_NAMES: Readonly<Record<string, string>> = {
-  TokenStatus: "Status",
-  StatusMember: "Member",
-  StatusRefusal: "Refusal",
-  StatusAnnouncement: "Announcement",
-  StatusSigned: "SignedStatus",
+const CONFIG: ConversionConfig = {
+  target: "draft-2020-12",
+  typeMode: "input",
+  overrideRef: ({ referenceId }) => toPointer(referenceId),
 };
 
-const SCALARS = {
-  text: { type: "string" },
-  time: { type: "string", format: "date-time" },
-  integer: { type: "integer" },
-  boolean: { type: "boolean" },
-};
-
-function describeType(type: FieldType): Schema {
-  if (type.kind === "choice") return { type: "string", enum: type.values };
-  if (type.kind === "list") return { type: "array", items: describeType(type.item) };
-  return type.kind === "object" ? ref(PUBLISHED_NAMES[type.name] ?? type.name) : SCALARS[type.kind];
+export function toParameterTable(schema: ParameterSchema): Table {
+  // These checks concern a parameter's text, whereas OpenAPI describes the value that the text stands for.
+  const converted = toJsonSchema(schema, { ...CONFIG, ignoreActions: ["regex", "check"] });
+  return converted.properties as Table;
 }
 
-/** @param extras Additions to the schemas of single fields. */
-function describeInterface(name: string, extras: Readonly<Record<string, Schema>> = {}): Schema {
-  const { fields } = must(DECLARED_OBJECTS.get(name), () => `src/wire/discovery has no interface ${name}`);
-  const properties = fields.map(({ name: field, type, description }): [string, Schema] => [
-    field,
-    { ...describeType(type), description, ...extras[field] },
-  ]);
-  return {
-    type: "object",
-    properties: Object.fromEntries(properties),
-    required: fields.filter(({ isOptional }) => !isOptional).map((field) => field.name),
-  };
-}
+const NODE: v.GenericSchema<unknown, V2Node> = defineObject<V2Node>({
+  key: describe(TEXT, "path of the key"),
+  dir: describeOptional(v.pipe(v.literal(true), v.metadata({ type: "boolean" })), "true for a directory"),
+  value: describeOptional(TEXT, "a member's `NAME=PEER_URL`, or the size"),
+  nodes: describeOptional(v.array(v.lazy(() => NODE)), "the keys in a directory"),
+  modifiedIndex: describe(INTEGER, "index of the last change"),
+  createdIndex: describe(INTEGER, "index of the creation"),
+});
 
-export const SCHEMAS: Readonly<Record<string, Schema>> = {
-  Status: describeInterface("TokenStatus"),
-  Member: describeInterface("StatusMember"),
-  MemberChange: describeInterface("MemberChange"),
-  WaitingMember: describeInterface("WaitingMember"),
-  Refusal: describeInterface("StatusRefusal"),
-  Announcement: describeInterface("StatusAnnouncement", {
-    kind: { enum: ANNOUNCEMENT_KINDS.filter((kind) => kind !== "resolved") },
+const ENVELOPE = defineObject<Envelope>({
+  key: describe(v.pipe(TEXT, v.regex(/^[0-9a-f]{64}$/)), "Ed25519 public key in hex"),
+  message: describe(TEXT, "a JSON object as text"),
+  signature: describe(v.pipe(TEXT, v.regex(/^[0-9a-f]{128}$/)), "signature in hex"),
+});
+
+const ERROR_CODES = [...new Set(Object.values(DISCOVERY_V2_ERRORS).map(({ errorCode }) => errorCode))];
+
+const BODIES = {
+  Status: responses.TOKEN_STATUS,
+  Member: responses.STATUS_MEMBER,
+  MemberChange: responses.MEMBER_CHANGE,
+  WaitingMember: responses.WAITING_MEMBER,
+  Refusal: responses.STATUS_REFUSAL,
+  Announcement: responses.STATUS_ANNOUNCEMENT,
+  SignedStatus: responses.STATUS_SIGNED,
+  Event: v.object({
+    action: describe(v.picklist(["get", "create", "set", "delete"]), "etcd's name for the request"),
+    node: describe(NODE, "the key after the request"),
+    prevNode: describeOptional(NODE, "the key before its deletion"),
   }),
-  SignedStatus: describeInterface("StatusSigned"),
-  Event: object<{ action: string; node: V2Node; prevNode?: V2Node }>({
-    action: { ...text("etcd's name for the request"), enum: ["get", "create", "set", "delete"] },
-    node: { ...ref("Node"), description: "the key after the request" },
-    prevNode: optional({ ...ref("Node"), description: "the key before its deletion" }),
+  Node: NODE,
+  SignedState: defineObject<SignedState>({
+    descriptor: describeOptional(ENVELOPE, "the token's settings"),
+    registrations: describe(v.array(ENVELOPE), "the founders' registrations, in the order of their arrival"),
+    report: describeOptional(ENVELOPE, "the last report"),
+    announcements: describeOptional(v.array(ENVELOPE), "one for each machine that waits or is in trouble"),
+    reportDue: describeOptional(BOOLEAN, "asks for a report even if nothing has changed"),
   }),
-  Node: object<V2Node>({
-    key: text("path of the key"),
-    dir: optional(boolean("true for a directory")),
-    value: optional(text("a member's `NAME=PEER_URL`, or the size")),
-    nodes: optional(list(ref("Node"), "the keys in a directory")),
-    modifiedIndex: integer("index of the last change"),
-    createdIndex: integer("index of the creation"),
+  Envelope: ENVELOPE,
+  TokenList: responses.TOKEN_LIST,
+  TokenSummary: responses.TOKEN_SUMMARY,
+  TokenDetails: responses.TOKEN_DETAILS,
+  StorageUse: responses.STORAGE_USE,
+  NetworkUse: responses.NETWORK_USE,
+  PurgeResult: responses.PURGE_RESULT,
+  PurgeCount: responses.PURGE_COUNT,
+  Version: v.object({
+    quorate: describe(TEXT, "version of quorate"),
+    node: describe(TEXT, "version of Node.js"),
   }),
-  SignedState: object<SignedState>({
-    descriptor: optional({ ...ref("Envelope"), description: "the token's settings" }),
-    registrations: list(ref("Envelope"), "the founders' registrations, in the order of their arrival"),
-    report: optional({ ...ref("Envelope"), description: "the last report" }),
-    announcements: optional(list(ref("Envelope"), "one for each machine that waits or is in trouble")),
-    reportDue: optional(boolean("asks for a report even if nothing has changed")),
-  }),
-  Envelope: object<Envelope>({
-    key: { ...text("Ed25519 public key in hex"), pattern: "^[0-9a-f]{64}$" },
-    message: text("a JSON object as text"),
-    signature: { ...text("signature in hex"), pattern: "^[0-9a-f]{128}$" },
-  }),
-  TokenList: describeInterface("TokenList"),
-  TokenSummary: describeInterface("TokenSummary"),
-  TokenDetails: describeInterface("TokenDetails"),
-  StorageUse: describeInterface("StorageUse"),
-  NetworkUse: describeInterface("NetworkUse"),
-  PurgeResult: describeInterface("PurgeResult"),
-  PurgeCount: describeInterface("PurgeCount"),
-  Version: object<{ quorate: string; node: string }>({
-    quorate: text("version of quorate"),
-    node: text("version of Node.js"),
-  }),
-  Error: object<{ errorCode: number; message: string; cause: string; index: number }>({
-    errorCode: {
-      ...integer("etcd's code"),
-      enum: [...new Set(Object.values(DISCOVERY_V2_ERRORS).map(({ errorCode }) => errorCode))],
-    },
-    message: text("etcd's text for the code"),
-    cause: text("the explanation"),
-    index: integer("the token's index"),
+  Error: v.object({
+    errorCode: describe(v.pipe(INTEGER, v.values(ERROR_CODES)), "etcd's code"),
+    message: describe(TEXT, "etcd's text for the code"),
+    cause: describe(TEXT, "the explanation"),
+    index: describe(INTEGER, "the token's index"),
   }),
 };
+
+export const SCHEMAS = toJsonSchemaDefs(BODIES, CONFIG) as Table;

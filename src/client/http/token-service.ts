@@ -9,10 +9,10 @@ import type { Environment } from "#wire/client/choose-proxy.ts";
 import type { HttpResponse } from "#wire/client/http-client.ts";
 import { HttpClient, type HttpRequest } from "#wire/client/outside-client.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
 import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { excerpt } from "./excerpt.ts";
-import { TOKEN_STATUS } from "./response-schemas.ts";
 import { parseProxy, parseTokenUrl } from "./token-url.ts";
 
 export interface TokenService {

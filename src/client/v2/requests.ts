@@ -3,7 +3,7 @@ import { unreachable } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/unreachable-error.ts";
-import { TOKEN_STATUS } from "../http/response-schemas.ts";
+import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
 import { requestStatus, type ServiceRequest, send, type TokenService } from "../http/token-service.ts";
 import type { TokenRequest } from "./registration.ts";
 import {

@@ -1,10 +1,7 @@
-/**
- * The admin API: `/admin/tokens`, `/admin/tokens/TOKEN` and `/admin/storage`. Results are JSON, and errors are plain
- * text.
- */
-import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { boolean, type FlagTable, type FlagValues, integer, text } from "#lib/flags/flags.ts";
-import { resolveFlagValues } from "#lib/flags/parse.ts";
+/** The admin API, whose results are JSON and whose errors are plain text. All other paths below `/admin` are the console. */
+import { Hono } from "hono";
+import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { loadLate } from "#lib/load-late.ts";
 import {
   NETWORKS_MAX,
   PAGE_TOKENS_MAX,
@@ -16,175 +13,139 @@ import {
 import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import type { App, HttpContext, HttpEnv, HttpHandler, HttpMiddleware, HttpServices } from "./context.ts";
+import { allowOnly } from "./middleware.ts";
 import {
-  getRequestCredentials,
-  getRequestLane,
-  type HttpContext,
-  type HttpHandler,
-  type HttpMiddleware,
-  type HttpServices,
-} from "./context.ts";
-import { decodePath, getDiscoveryUrl } from "./key-path.ts";
-import { getAllParameters, getQueryParameters, quote } from "./parameters.ts";
+  defineFromFlags,
+  getAllParameters,
+  getQueryParameters,
+  ParameterError,
+  parseParameters,
+} from "./parameters.ts";
+import { decodePath, getDiscoveryUrl } from "./paths.ts";
+import { JSON_TYPE, NO_STORE } from "./responses.ts";
 import { buildTokenStatus } from "./status.ts";
+import { requireLive } from "./token.ts";
 import { summarizeToken } from "./token-summary.ts";
-import { JSON_TYPE } from "./v2-error.ts";
 
-const ROOT = "/admin/tokens";
-/** Enough for a cursor after the longest custom token. */
-const VALUE_LENGTH_MAX = 2048;
-const HEADERS = { "Content-Type": JSON_TYPE, "Cache-Control": "no-store" };
+const CURSOR = text("the `next` of the previous response");
 
-export const LIST_PARAMETERS = {
+export const LIST_PARAMETERS = defineFromFlags({
   ...TOKEN_FILTERS,
   hash: withoutDefault(text("only the token with this hash")),
   limit: integer("maximum number of tokens", 100, 1, PAGE_TOKENS_MAX),
-  cursor: text("the `next` of the previous response"),
-};
-
-export const EXTEND_PARAMETERS = { extend: EXTENSION };
-
-/**
- * Requires an admin key, and sets the context's `caller`.
- * @throws RefusedError like `Access.authenticateAdmin`.
- */
-export function requireAdminKey(services: HttpServices): HttpMiddleware {
-  return (c, next) => {
-    c.set("caller", services.access.authenticateAdmin(getRequestCredentials(services, c)));
-    return next();
-  };
-}
-
-/** Responds with one step of a search. The cursor is the registry's cursor, encoded as base64url. */
-export function handleListTokens({ discovery }: HttpServices): HttpHandler {
-  return async (c) => {
-    const { olderThan, newerThan, cursor, ...filters } = readParameters(
-      LIST_PARAMETERS,
-      getQueryParameters(c),
-    );
-    const { clusters, next } = await discovery.list({
-      ...filters,
-      olderThanMs: olderThan,
-      newerThanMs: newerThan,
-      cursor: cursor === "" ? undefined : Buffer.from(cursor, "base64url").toString(),
-    });
-    return adminJsonResponse({
-      tokens: clusters.map((cluster) => summarizeToken(cluster, discovery.systemNow())),
-      next: next && Buffer.from(next).toString("base64url"),
-    });
-  };
-}
-
-export function handleShowToken(services: HttpServices): HttpHandler {
-  return async (c) => {
-    const found = await services.discovery.find(parseTokenFromPath(c));
-    return respondWithDetails(
-      services,
-      c,
-      found.type === "live" ? found.cluster : rejectMissingToken(found.tombstone),
-    );
-  };
-}
-
-export function handleExtendToken(services: HttpServices): HttpHandler {
-  return async (c) => {
-    const token = parseTokenFromPath(c);
-    const given = await getAllParameters(c);
-    const { extend } = readParameters(EXTEND_PARAMETERS, given);
-    if (given.size === 0) rejectParameter("the request changes nothing", { advice: "send extend=DURATION" });
-    return respondWithDetails(services, c, await services.discovery.extend(token, extend, c.get("caller")));
-  };
-}
-
-export function handleDeleteToken(services: HttpServices): HttpHandler {
-  return async (c) => {
-    const { cluster } = await services.discovery.deleteToken(parseTokenFromPath(c), c.get("caller"));
-    return respondWithDetails(services, c, cluster);
-  };
-}
-
-function parseTokenFromPath(c: HttpContext): Token {
-  return (
-    (decodePath(c.req.path.slice(ROOT.length + 1)) as Token | undefined) ?? rejectMissingToken(undefined)
-  );
-}
-
-async function respondWithDetails(
-  services: HttpServices,
-  c: HttpContext,
-  cluster: TokenCluster,
-): Promise<Response> {
-  // Yield first: one commit completes many requests at once, and describing a large token is slow.
-  await getRequestLane(c).nextTurn();
-  const url = getDiscoveryUrl(cluster, services.urls.getBaseUrl(c));
-  const summary = summarizeToken(cluster, services.discovery.systemNow());
-  return adminJsonResponse({ ...summary, url, ...buildTokenStatus(services, cluster) });
-}
-
-function adminJsonResponse(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
-  return new Response(`${JSON.stringify(result)}\n`, { headers: HEADERS });
-}
-
-/**
- * Parses a request's parameters. Unknown names are rejected, because a script with a mistyped filter would otherwise
- * act on every token.
- */
-export function readParameters<F extends FlagTable>(table: F, parameters: URLSearchParams): FlagValues<F> {
-  const given = new Map<string, unknown>();
-  for (const [name, value] of parameters) {
-    const flag = Object.hasOwn(table, name) ? table[name] : undefined;
-    if (flag === undefined)
-      rejectParameter(`unknown parameter ${quote(name)}`, {
-        advice: `expected ${Object.keys(table).join(", ")}`,
-      });
-    if (given.has(name)) rejectParameter(`${name} is repeated`, { advice: "give it once" });
-    if (value.length > VALUE_LENGTH_MAX)
-      rejectParameter(`${name} is longer than ${VALUE_LENGTH_MAX} characters`);
-    try {
-      given.set(name, flag.parse(value));
-    } catch (error) {
-      rejectParameter(`${name} is ${quote(value)}`, { advice: getErrorMessage(error) });
-    }
-  }
-  return resolveFlagValues(table, given);
-}
-
-function rejectParameter(problem: string, options?: AdviceOptions): never {
-  throw new RefusedError("bad_parameter", problem, options);
-}
-
-// ---- storage: `/admin/storage` lists the networks, and `/admin/storage/purge` deletes tokens in bulk
-
-export const STORAGE_PARAMETERS = { limit: integer("maximum number of networks", 100, 1, NETWORKS_MAX) };
-
-export const PURGE_PARAMETERS = {
+  cursor: CURSOR,
+});
+export const EXTEND_PARAMETERS = defineFromFlags({ extend: EXTENSION });
+export const STORAGE_PARAMETERS = defineFromFlags({
+  limit: integer("maximum number of networks", 100, 1, NETWORKS_MAX),
+});
+export const PURGE_PARAMETERS = defineFromFlags({
   ...PURGE_FILTERS,
   confirm: boolean("delete the tokens, instead of only counting them"),
-  cursor: LIST_PARAMETERS.cursor,
-};
+  cursor: CURSOR,
+});
 
-export function handleShowStorage({ discovery }: HttpServices): HttpHandler {
-  return (c) => {
-    const { limit } = readParameters(STORAGE_PARAMETERS, getQueryParameters(c));
-    return adminJsonResponse(discovery.storage.describe(limit));
+export function adminRoutes(services: HttpServices): App {
+  const requireKey: HttpMiddleware = (c, next) => {
+    c.set("caller", services.access.authenticateAdmin(c.get("credentials")));
+    return next();
+  };
+  return new Hono<HttpEnv>()
+    .get("/tokens", requireKey, (c) => listTokens(services, c))
+    .all(allowOnly("GET, HEAD"))
+    .get("/tokens/:token{.+}", requireKey, (c) => showToken(services, c))
+    .patch(requireKey, (c) => extendToken(services, c))
+    .delete(requireKey, (c) => deleteToken(services, c))
+    .all(allowOnly("GET, PATCH, DELETE, HEAD"))
+    .get("/storage", requireKey, (c) => showStorage(services, c))
+    .all(allowOnly("GET, HEAD"))
+    .post("/storage/purge", requireKey, (c) => purgeTokens(services, c))
+    .all(allowOnly("POST"))
+    .all("/*", createLazyConsole(services));
+}
+
+/** Responds with one step of a search. */
+async function listTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
+  const given = parseParameters(LIST_PARAMETERS, getQueryParameters(c));
+  const { clusters, next } = await discovery.list({
+    ...given,
+    createdBy: given["created-by"],
+    olderThanMs: given["older-than"],
+    newerThanMs: given["newer-than"],
+    cursor: decodeCursor(given.cursor),
+  });
+  const tokens = clusters.map((cluster) => summarizeToken(cluster, discovery.systemNow()));
+  return respond({ tokens, next: encodeCursor(next) });
+}
+
+async function showToken(services: HttpServices, c: HttpContext): Promise<Response> {
+  const { cluster } = requireLive(await c.get("findToken")(getToken(c)));
+  return respondWithDetails(services, c, cluster);
+}
+
+async function extendToken(services: HttpServices, c: HttpContext): Promise<Response> {
+  const given = await getAllParameters(c);
+  if (given.size === 0)
+    throw new ParameterError("extend", "the request changes nothing", "send extend=DURATION");
+  const { extend } = parseParameters(EXTEND_PARAMETERS, given);
+  const cluster = await services.discovery.extend(getToken(c), extend, c.get("caller"));
+  return respondWithDetails(services, c, cluster);
+}
+
+async function deleteToken(services: HttpServices, c: HttpContext): Promise<Response> {
+  const { cluster } = await services.discovery.deleteToken(getToken(c), c.get("caller"));
+  return respondWithDetails(services, c, cluster);
+}
+
+function showStorage({ discovery }: HttpServices, c: HttpContext): Response {
+  const { limit } = parseParameters(STORAGE_PARAMETERS, getQueryParameters(c));
+  return respond(discovery.storage.describe(limit));
+}
+
+/** Responds with one step of a purge. */
+async function purgeTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
+  const given = parseParameters(PURGE_PARAMETERS, await getAllParameters(c));
+  const query = {
+    networks: given.network,
+    label: given.label,
+    olderThanMs: given["older-than"],
+    newerThanMs: given["newer-than"],
+    includesProtected: given["include-protected"],
+  };
+  const caller = given.confirm ? c.get("caller") : undefined;
+  const { networks, next } = await discovery.evictor.purge(query, decodeCursor(given.cursor), caller);
+  return respond({ networks, next: encodeCursor(next) });
+}
+
+function createLazyConsole(services: HttpServices): HttpHandler {
+  let loaded: Promise<App> | undefined;
+  return async (c) => {
+    loaded ??= loadLate(() => import("./console/console.ts")).then((it) => it.createConsole(services));
+    return (await loaded).fetch(c.req.raw, c.env);
   };
 }
 
-/** Responds with one step of a purge. The cursor is the registry's cursor, encoded as base64url. */
-export function handlePurgeTokens({ discovery }: HttpServices): HttpHandler {
-  return async (c) => {
-    const given = readParameters(PURGE_PARAMETERS, await getAllParameters(c));
-    const { networks, next } = await discovery.evictor.purge(
-      {
-        networks: given.network,
-        label: given.label,
-        olderThanMs: given.olderThan,
-        newerThanMs: given.newerThan,
-        includesProtected: given.includeProtected,
-      },
-      given.cursor === "" ? undefined : Buffer.from(given.cursor, "base64url").toString(),
-      given.confirm ? c.get("caller") : undefined,
-    );
-    return adminJsonResponse({ networks, next: next && Buffer.from(next).toString("base64url") });
-  };
+function getToken(c: HttpContext): Token {
+  return decodePath(c.req.path) === undefined
+    ? rejectMissingToken(undefined)
+    : (c.req.param("token") as Token);
+}
+
+function encodeCursor(cursor: string | undefined): string | undefined {
+  return cursor && Buffer.from(cursor).toString("base64url");
+}
+
+function decodeCursor(given: string): string | undefined {
+  return given === "" ? undefined : Buffer.from(given, "base64url").toString();
+}
+
+function respondWithDetails(services: HttpServices, c: HttpContext, cluster: TokenCluster): Response {
+  const url = getDiscoveryUrl(cluster, services.urls.getBaseUrl(c));
+  const summary = summarizeToken(cluster, services.discovery.systemNow());
+  return respond({ ...summary, url, ...buildTokenStatus(services, cluster) });
+}
+
+function respond(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
+  return new Response(`${JSON.stringify(result)}\n`, { headers: { "Content-Type": JSON_TYPE, ...NO_STORE } });
 }

@@ -1,33 +1,35 @@
 /** The service's dependencies and hono's request context, which every route uses. */
+
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
-import { type Charge, getCharge } from "#lib/limits/memory-budget.ts";
-import { getLane, type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import { routePath } from "hono/route";
 import type { ServedZone } from "#wire/discovery/about.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
-import { parseAuthorizationKey, type RequestCredentials } from "../access/access.ts";
+import { negotiateResponseKind } from "#wire/web/accept.ts";
+import type { RequestCredentials } from "../access/access.ts";
 import type { SignInLink } from "../access/sign-in-link.ts";
 import type { FrontEnds } from "../registry/front-ends.ts";
+import type { Token } from "../rules/cluster.ts";
 import type { Caller } from "../rules/requests.ts";
+import type { TokenLookup } from "../service/live-tokens.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 
+export const OWNER_KEY_HEADER = "X-Quorate-Owner-Key";
+
 export interface HttpEnv {
-  Bindings: HttpBindings & {
-    /** Set for a HEAD request (head.ts). */
-    readonly onGetResponse?: (response: Response) => void;
-  };
+  Bindings: HttpBindings;
   Variables: {
-    /** Set by the middleware that checks the request's key. */
+    credentials: RequestCredentials;
+    /** Set by the middleware that checks an admin's key or session. */
     caller: Caller;
+    /** The token that the path names. Only a token's routes set it. */
+    token: Token;
+    /** Reads a token for this client. @throws V2Rejection unavailable under overload. */
+    findToken: (token: Token) => Promise<TokenLookup>;
     /** The index at which the request read its token. A client that gets an error may wait from the next index. */
     readIndex: number | undefined;
-    /** Set if the response stays open. The request's headers and body are then dropped when the handler returns. */
-    isLongLived: boolean | undefined;
-    /**
-     * The parsed body. It is kept because a body can be read only once, and the page for a rejected form needs it
-     * again.
-     */
-    form: Promise<URLSearchParams> | undefined;
+    /** Replaces the format that errors have on this path. */
+    errorFormat: "text" | "page" | undefined;
   };
 }
 
@@ -43,16 +45,13 @@ export function getNodeBindings(c: HttpContext): HttpBindings | undefined {
   return env?.incoming !== undefined && env.outgoing !== undefined ? (env as HttpBindings) : undefined;
 }
 
-/** Returns the request's lane. Use it for work that follows an `await` and may take long. */
-export function getRequestLane(c: HttpContext): Lane {
-  const incoming = getNodeBindings(c)?.incoming;
-  return incoming === undefined ? ownLane : getLane(incoming);
+/** Names a request in the log, such as `PUT /:token/:member`. The path itself may contain a token. */
+export function describeRoute(c: HttpContext): string {
+  return `${c.req.method} ${routePath(c).replaceAll(/\{[^/]*\}/g, "")}`;
 }
 
-/** Returns the charge of the request's connection or HTTP/2 stream in the memory budget. */
-export function getRequestCharge(c: HttpContext): Charge | undefined {
-  const socket = getNodeBindings(c)?.incoming.socket;
-  return socket && getCharge(socket);
+export function wantsPage(c: HttpContext): boolean {
+  return negotiateResponseKind(c.req.header("accept")) === "page";
 }
 
 /** Whether a browser says that another website has caused the request. */
@@ -86,13 +85,4 @@ export interface ZoneReport {
     readonly what: string;
     readonly fix: string;
   }[];
-}
-
-// ---- keys in HTTP headers
-// A key in a query is never accepted, because proxies log URLs.
-
-export const OWNER_KEY_HEADER = "X-Quorate-Owner-Key";
-
-export function getRequestCredentials({ clients }: HttpServices, c: HttpContext): RequestCredentials {
-  return { from: clients.getAddress(c), key: parseAuthorizationKey(c.req.header("authorization")) };
 }

@@ -1,12 +1,21 @@
-/** Turns handler errors into responses: etcd's JSON for token paths, and plain text elsewhere. */
-import { routePath } from "hono/route";
+/** Turns errors into responses: etcd's JSON wherever etcd may be the client, and otherwise plain text or a page. */
+import type { ErrorHandler } from "hono";
 import { getErrorCode, RefusedError } from "#lib/errors.ts";
 import { describeForClient } from "../registry/store.ts";
-import { RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
+import { formatNewTokenCommand, RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
+import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { logFailure } from "../service/log-failure.ts";
-import type { HttpContext, HttpServices } from "./context.ts";
-import { parseKeyNames } from "./key-path.ts";
-import { getV2ErrorStatus, plainTextError, toV2ErrorName, V2Rejection } from "./v2-error.ts";
+import type { BrowserPages } from "./browser/pages.ts";
+import {
+  describeRoute,
+  type HttpContext,
+  type HttpEnv,
+  type HttpHandler,
+  type HttpServices,
+  wantsPage,
+} from "./context.ts";
+import { isTokenPath, KEYS_ROOT } from "./paths.ts";
+import { plainTextError, toV2ErrorName, V2Rejection, v2Error } from "./responses.ts";
 
 /**
  * Asks for a bearer token. A Basic challenge would make a browser remember the key, and then send it with requests that
@@ -14,47 +23,66 @@ import { getV2ErrorStatus, plainTextError, toV2ErrorName, V2Rejection } from "./
  */
 const CHALLENGE = { "WWW-Authenticate": 'Bearer realm="quorate"' };
 
-/** Converts any error on a token path to a V2Rejection, and logs it if the service is at fault. */
-export function toV2Rejection(services: HttpServices, c: HttpContext, error: unknown): V2Rejection {
-  if (error instanceof V2Rejection) return error;
-  if (error instanceof TokenGoneError) {
-    const isSigned = parseKeyNames(c.req.path)?.[0]?.kind === "signed";
-    return new V2Rejection(
-      toV2ErrorName(error.code),
-      error.formatWithAdvice(services.urls.getBaseUrl(c), isSigned),
-    );
-  }
-  if (error instanceof RefusedError)
-    return new V2Rejection(toV2ErrorName(error.code), error.message, getErrorHeaders(error));
-  const reason = logAndDescribe(services, `${c.req.method} /TOKEN`, error);
-  // After a 5xx, a registering etcd would exit without printing the reason.
-  if (c.req.method === "PUT") return new V2Rejection("notStored", reason);
-  return new V2Rejection("unavailable", reason, { "Retry-After": "1" });
+/** The path may be a mistyped discovery URL, so the error is etcd's "Key not found". etcd crashes on other formats. */
+export function handleUnknownPath({ discovery, urls }: HttpServices, pages: BrowserPages): HttpHandler {
+  return (c) => {
+    if (wantsPage(c)) return pages.serveNotFound(c);
+    const baseUrl = urls.getBaseUrl(c);
+    const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; get a new one: ${formatNewTokenCommand(baseUrl)}`;
+    return v2Error("keyNotFound", cause, discovery.baseIndex);
+  };
 }
 
-/**
- * Builds the response to an error outside the discovery protocol. It logs the route instead of the path, because a path
- * may contain a token.
- */
-export function toPlainErrorResponse(services: HttpServices, c: HttpContext, error: unknown): Response {
-  if (error instanceof V2Rejection)
-    return plainTextError(getV2ErrorStatus(error.reason), error.message, error.headers);
-  if (error instanceof RefusedError)
-    return plainTextError(getV2ErrorStatus(toV2ErrorName(error.code)), error.message, getErrorHeaders(error));
-  return plainTextError(503, logAndDescribe(services, `${c.req.method} ${routePath(c)}`, error), {
-    "Retry-After": "1",
-  });
+export function handleError(services: HttpServices, pages: BrowserPages): ErrorHandler<HttpEnv> {
+  return async (error, c) => {
+    const rejection = toV2Rejection(services, c, error);
+    const { reason, status, message, headers } = rejection;
+    const format = c.get("errorFormat") ?? (isEtcdPath(c.req.path) ? "etcd" : "text");
+    if (format === "page") return pages.serveError(c, rejection);
+    if (format === "text") return plainTextError(status, message, headers);
+    const isFailure = reason === "unavailable";
+    // The error carries its token's index. If the token cannot be read, the lowest index is still safe.
+    const { token, readIndex, findToken } = c.var;
+    if (token !== undefined && readIndex === undefined && !isFailure)
+      await findToken(token).catch(() => undefined);
+    const index = c.get("readIndex") ?? services.discovery.baseIndex;
+    // After a 5xx, a registering etcd would exit without printing the reason.
+    if (isFailure && c.req.method === "PUT") return v2Error("notStored", message, index);
+    return v2Error(reason, message, index, headers);
+  };
+}
+
+/** etcd never requests `/TOKEN/members/NAME`. */
+function isEtcdPath(path: string): boolean {
+  return isTokenPath(path) && !/^\/\w+\/members\/[^/]+$/.test(path);
+}
+
+/** Converts any error to a V2Rejection, and logs it if the service is at fault. */
+export function toV2Rejection(services: HttpServices, c: HttpContext, error: unknown): V2Rejection {
+  if (error instanceof V2Rejection) return error;
+  if (error instanceof RefusedError) {
+    const needsAdvice = error instanceof TokenGoneError && isTokenPath(c.req.path);
+    const cause = needsAdvice ? adviseOnMissingToken(services, c, error) : error.message;
+    return new V2Rejection(toV2ErrorName(error.code), cause, getErrorHeaders(error));
+  }
+  if (isAbort(error)) return new V2Rejection("unavailable", "the request ended before it was complete");
+  logFailure(services.logger, describeRoute(c), error);
+  return new V2Rejection("unavailable", describeForClient(error), { "Retry-After": "1" });
+}
+
+function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: TokenGoneError): string {
+  const baseUrl = urls.getBaseUrl(c);
+  const token: string = c.get("token") ?? "";
+  const isCustom = token !== "" && c.req.path.startsWith(KEYS_ROOT);
+  if (!isCustom || error.code !== "token_unknown")
+    return error.formatWithAdvice(baseUrl, isSignedToken(token));
+  const path = KEYS_ROOT + token.split("/").map(encodeURIComponent).join("/");
+  return `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
 }
 
 function getErrorHeaders(error: RefusedError): Readonly<Record<string, string>> {
   if (error instanceof RetryLaterError) return { "Retry-After": String(error.retryAfterSeconds) };
   return error.code === "key_required" ? CHALLENGE : {};
-}
-
-function logAndDescribe({ logger }: HttpServices, request: string, error: unknown): string {
-  if (isAbort(error)) return "the request ended before it was complete";
-  logFailure(logger, request, error);
-  return describeForClient(error);
 }
 
 /** Returns whether the client disconnected while sending its body. */

@@ -2,17 +2,23 @@
  * Serves `?wait=true`, which returns one event. Headers are sent at once, so that proxies and clients see that the poll
  * is alive. A poll that times out ends with an empty body, and the client polls again immediately.
  */
-import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
-import { utf8Encode } from "#lib/bytes/utf8.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { stream } from "hono/streaming";
+import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "./context.ts";
-import type { KeyName } from "./key-path.ts";
-import { parseBooleanParameter, quote } from "./parameters.ts";
-import { V2Rejection, v2Response } from "./v2-error.ts";
+import { buildV2Headers, V2Rejection, v2Response } from "./responses.ts";
 import { formatEventBody, memberNode } from "./v2-node.ts";
+
+interface Poll {
+  /** The member to wait for. By default, any member will do. */
+  readonly id?: MemberId;
+  /** The index of the first wanted event. The default, like 0, means the next event. */
+  readonly waitIndex?: number | undefined;
+  readonly recursive?: boolean | undefined;
+}
 
 /** Delays the end of a poll if the registry is unreadable, so that the client does not retry in a busy loop. */
 const UNREADABLE_PAUSE_MS = 2000;
@@ -31,104 +37,66 @@ const CONFIRMATION_WAIT_MS = 1000;
  */
 export async function serveOwnKeyPoll(
   { discovery, logger }: HttpServices,
-  key: KeyName | undefined,
-  parameters: URLSearchParams,
+  token: Token,
+  { id, waitIndex, recursive }: Poll,
 ): Promise<Response | undefined> {
-  if (key?.node.type !== "member" || parseBooleanParameter(parameters, "recursive")) return undefined;
-  const waitIndex = parseWaitIndex(parameters);
-  if (waitIndex === 0) return undefined;
+  if (id === undefined || !waitIndex || recursive) return undefined;
   const { promise, resolve } = Promise.withResolvers<Response | undefined>();
   const timer = setTimeout(() => resolve(v2Response(200, "", discovery.baseIndex)), CONFIRMATION_WAIT_MS);
-  discovery.confirm(key.token, key.node.id, waitIndex).then(
-    ({ result: member, index }) =>
-      resolve(member && v2Response(200, formatPollBody(key, { type: "event", member, index }), index)),
+  discovery.confirm(token, id, waitIndex).then(
+    ({ result: member, index }) => resolve(member && v2Response(200, formatEvent(token, member), index)),
     // Leave the response to the timer, so that etcd does not retry in a busy loop.
-    (error: unknown) => logFailure(logger, "GET /TOKEN/MEMBER?wait=true", error),
+    (error: unknown) => logFailure(logger, "GET /:token/:member?wait=true", error),
   );
   return promise.finally(() => clearTimeout(timer));
 }
 
 /**
  * Serves a long poll on a live token.
- * @throws V2Rejection for an invalid waitIndex or a key that never changes.
+ * @throws V2Rejection unavailable if the client has too many polls.
  */
-export async function servePoll(
+export function servePoll(
   services: HttpServices,
   c: HttpContext,
-  key: KeyName,
-  parameters: URLSearchParams,
-  read: { readonly cluster: TokenCluster; readonly index: number },
-): Promise<Response> {
-  if (key.node.type === "size" || key.node.type === "config") {
-    throw new V2Rejection(
-      "invalidField",
-      "cannot wait for the size of a token, which never changes; remove wait=true",
-    );
-  }
-  const id = key.node.type === "member" ? key.node.id : undefined;
-  const waitIndex = parseWaitIndex(parameters) || read.index + 1;
-  // A poll for a past event needs no waiter.
-  const past = findPollResult(read.cluster, id, waitIndex);
-  if (past.type === "event")
-    return v2Response(200, formatPollBody(key, { ...past, index: read.index }), read.index);
+  { cluster, index }: { readonly cluster: TokenCluster; readonly index: number },
+  poll: Poll,
+): Response {
+  const { token } = cluster;
+  const { id } = poll;
+  const waitIndex = poll.waitIndex || index + 1;
+  const past = findPollResult(cluster, id, waitIndex);
+  if (past.type === "event") return v2Response(200, formatEvent(token, past.member), index);
 
-  const ended = new AbortController();
-  const outgoing = getNodeBindings(c)?.outgoing;
-  const address = services.clients.getAddress(c);
-  const waited = waitForOutcome(services, {
-    token: key.token,
-    id,
-    waitIndex,
-    timeoutMs: services.options.waitTimeoutMs,
-    from: address,
-    signal: ended.signal,
-  });
-  // Only a poll that has to wait needs a stream.
-  const settled = await Promise.race([waited, nextTurn(undefined)]);
-  const index = settled?.type === "event" ? settled.index : read.index;
-  if (settled !== undefined) {
-    if (settled.type === "stale") outgoing?.destroy();
-    return v2Response(200, formatPollBody(key, settled), index);
-  }
-
-  // A poll that is still reading an unreachable store must also end at shutdown.
-  const finished = Promise.withResolvers<WaitOutcome>();
-  void waited.then(finished.resolve);
+  const { polls, options } = services;
+  const { from } = c.get("credentials");
+  const stopped = new AbortController();
+  const ended = Promise.withResolvers<WaitOutcome>();
+  // A poll that is still reading an unreachable store must also end at shutdown, so this does not wait for the service.
   const stop = (): void => {
-    ended.abort();
-    finished.resolve({ type: "quiet" });
+    stopped.abort();
+    ended.resolve({ type: "quiet" });
   };
-  const forget = services.polls.add(address, stop);
-  if (forget === undefined) {
-    ended.abort();
-    // A registered etcd retries after a 5xx, but exits on any other error.
-    throw new V2Rejection("unavailable", services.polls.describeLimit(address), { "Retry-After": "2" });
-  }
-  c.set("isLongLived", true);
-  let cancelled = false;
-  const body = new ReadableStream<Uint8Array>({
-    async start(controller) {
-      const outcome = await finished.promise;
-      forget();
-      if (cancelled) return;
-      // The headers are already sent, so only an aborted response makes etcd reread the token.
-      if (outcome.type === "stale") outgoing?.destroy();
-      const text = formatPollBody(key, outcome);
-      if (text !== "") controller.enqueue(utf8Encode(text));
-      controller.close();
-    },
-    cancel() {
-      cancelled = true;
-      forget();
-      stop();
-    },
+  const forget = polls.add(from, stop);
+  // A registered etcd retries after a 5xx, but exits on any other error.
+  if (forget === undefined)
+    throw new V2Rejection("unavailable", polls.describeLimit(from), { "Retry-After": "2" });
+  const request = { token, id, waitIndex, from, timeoutMs: options.waitTimeoutMs, signal: stopped.signal };
+  void waitForOutcome(services, request).then(ended.resolve);
+
+  for (const [name, value] of Object.entries(buildV2Headers(index))) c.header(name, value);
+  return stream(c, async (body) => {
+    body.onAbort(stop);
+    const outcome = await ended.promise;
+    forget();
+    // The headers are already sent, so only an aborted response makes etcd reread the token.
+    if (outcome.type === "stale") getNodeBindings(c)?.outgoing.destroy();
+    // If the token was deleted, the body stays empty, and the client's next request gets the 404.
+    if (outcome.type === "event") await body.write(formatEvent(token, outcome.member));
   });
-  return v2Response(200, body, index);
 }
 
-/** Returns the event as JSON, or an empty body. If the token was deleted, the client's next request gets the 404. */
-function formatPollBody(key: KeyName, outcome: WaitOutcome): string {
-  return outcome.type === "event" ? formatEventBody("create", memberNode(key, outcome.member)) : "";
+function formatEvent(token: Token, member: TokenMember): string {
+  return formatEventBody("create", memberNode(token, member));
 }
 
 /** Waits for an event. A registry failure is treated as a timeout instead of causing a 5xx. */
@@ -139,17 +107,8 @@ async function waitForOutcome(
   try {
     return await discovery.wait(request);
   } catch (error) {
-    logFailure(logger, "GET /TOKEN?wait=true", error);
+    logFailure(logger, "GET /:token?wait=true", error);
     await delay(UNREADABLE_PAUSE_MS, undefined, { signal: request.signal }).catch(() => undefined);
     return { type: "quiet" };
   }
-}
-
-/** Returns the index of the first wanted event. The default, 0, means the next event. */
-function parseWaitIndex(parameters: URLSearchParams): number {
-  const given = parameters.get("waitIndex") ?? "0";
-  if (!/^\d{1,20}$/.test(given)) {
-    throw new V2Rejection("invalidField", `waitIndex is ${quote(given)}; expected a whole number`);
-  }
-  return Math.min(Number(given), Number.MAX_SAFE_INTEGER);
 }

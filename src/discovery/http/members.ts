@@ -2,8 +2,9 @@
  * Serves `/TOKEN/members/NAME`, where the owner of a DNS token edits its list, and the forms of the token's page. An edit
  * only changes DNS, so each response says which `etcdctl` steps go with it. ../rules/dns-token.ts has the rules.
  */
+import { Hono } from "hono";
+import * as v from "valibot";
 import { unreachable } from "#lib/assert.ts";
-import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
 import type { MemberChange } from "#wire/discovery/token-status.ts";
@@ -14,66 +15,58 @@ import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { checkEditable, type EditedList, getHostLabel, getPublishedUrl } from "../rules/dns-token.ts";
 import type { MemberEdit } from "../rules/requests.ts";
 import type { BrowserPages } from "./browser/pages.ts";
-import {
-  getRequestCredentials,
-  type HttpContext,
-  type HttpHandler,
-  type HttpServices,
-  isFromOtherSite,
-} from "./context.ts";
+import { type App, type HttpContext, type HttpEnv, type HttpServices, isFromOtherSite } from "./context.ts";
 import { toV2Rejection } from "./error-response.ts";
-import { getAllParameters, getFormParameters, requireSingleValue } from "./parameters.ts";
-
-/** It also matches open and signed tokens, so that their owners learn why those cannot be edited. */
-export const MEMBERS_ROUTE = "/:token{[0-9a-f]{32,48}}/members";
+import { allowOnly } from "./middleware.ts";
+import { getAllParameters, getFormParameters, parseParameters, requireDecodedPath } from "./parameters.ts";
 
 const WAIT_FOR_TTL = `wait ${DNS_TOKEN_TTL_SECONDS} seconds, until resolvers have dropped the old records`;
 
-/** PUT adds or moves a member, and DELETE removes it. */
-export function handleEditMember(services: HttpServices): HttpHandler {
-  return async (c) => {
-    const name = c.req.param("name") ?? "";
-    const peerUrl = c.req.method === "PUT" ? requireUrl(await getAllParameters(c)) : undefined;
-    const result = await applyEdit(services, c, getRequestCredentials(services, c), { name, peerUrl });
-    const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
-    return c.body(
-      `${JSON.stringify(result, undefined, 2)}\n`,
-      result.change === "added" ? 201 : 200,
-      headers,
-    );
-  };
+const EXPECTED_URL = "give the member's peer URL, such as url=http://10.0.1.13:2380";
+
+export const EDIT_PARAMETERS = v.object({
+  url: v.pipe(
+    v.string(EXPECTED_URL),
+    v.description("the member's peer URL, such as `http://10.0.1.13:2380`; required"),
+    v.nonEmpty(EXPECTED_URL),
+  ),
+});
+
+/** These routes also match open and signed tokens, so that their owners learn why those cannot be edited. */
+export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): App {
+  return new Hono<HttpEnv>()
+    .post("/", async (c) => {
+      const result = await applyForm(services, c).catch((error: unknown) =>
+        toV2Rejection(services, c, error),
+      );
+      return pages.serveEditResult(c, result);
+    })
+    .on(["PUT", "DELETE"], "/:name", async (c) => {
+      requireDecodedPath(c);
+      const name = c.req.param("name");
+      const peerUrl = c.req.method === "PUT" ? parseUrl(await getAllParameters(c)) : undefined;
+      const result = await applyEdit(services, c, c.get("credentials"), { name, peerUrl });
+      const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
+      const status = result.change === "added" ? 201 : 200;
+      return c.body(`${JSON.stringify(result, undefined, 2)}\n`, status, headers);
+    })
+    .all(allowOnly("PUT, DELETE"));
 }
 
-/** Does the same for the forms on the token's page, because a form cannot send PUT or DELETE. */
-export function handleMemberForm(services: HttpServices, browser: BrowserPages): HttpHandler {
-  return async (c) => {
-    try {
-      if (isFromOtherSite(c))
-        throw new RefusedError("bad_parameter", "another website cannot edit a token", {
-          advice: "use the token's own page",
-        });
-      const form = await getFormParameters(c);
-      const edit = {
-        name: form.get("name") ?? "",
-        peerUrl: form.has("remove") ? undefined : requireUrl(form),
-      };
-      const credentials = {
-        from: services.clients.getAddress(c),
-        key: parseKeyField(form.get("key")) || undefined,
-      };
-      return await browser.serveEditResult(c, await applyEdit(services, c, credentials, edit));
-    } catch (error) {
-      return browser.serveEditResult(c, toV2Rejection(services, c, error));
-    }
-  };
+/** The forms on the token's page need their own route, because a form cannot send PUT or DELETE. */
+async function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange> {
+  if (isFromOtherSite(c))
+    throw new RefusedError("bad_parameter", "another website cannot edit a token", {
+      advice: "use the token's own page",
+    });
+  const form = await getFormParameters(c);
+  const edit = { name: form.get("name") ?? "", peerUrl: form.has("remove") ? undefined : parseUrl(form) };
+  const credentials = { ...c.get("credentials"), key: parseKeyField(form.get("key")) || undefined };
+  return applyEdit(services, c, credentials, edit);
 }
 
-function requireUrl(parameters: URLSearchParams): string {
-  const url = requireSingleValue("url", parameters.getAll("url"));
-  if (url) return url;
-  throw new RefusedError("bad_member", "url is missing", {
-    advice: "give the member's peer URL, such as url=http://10.0.1.13:2380",
-  });
+function parseUrl(given: URLSearchParams): string {
+  return parseParameters(EDIT_PARAMETERS, given).url;
 }
 
 async function applyEdit(
@@ -84,13 +77,14 @@ async function applyEdit(
 ): Promise<MemberChange> {
   // Like a new token, each edit costs a write, and a transfer to every secondary.
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
-  const token = copyStrings(c.req.param("token") as Token);
+  const token = c.req.param("token") as Token;
+  c.set("token", token);
   const found = await discovery.find(token);
   if (found.type !== "live") return rejectMissingToken(found.tombstone);
   // Do not ask for a key that would not help.
   checkEditable(found.cluster);
   const caller = access.authenticateOwner(credentials, found.cluster);
-  const edited = await discovery.editMember(token, copyStrings(edit), caller);
+  const edited = await discovery.editMember(token, edit, caller);
   const { change, cluster, member } = edited;
   const domain = dns?.getDomain(cluster) ?? cluster.domain;
   return {

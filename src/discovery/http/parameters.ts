@@ -1,20 +1,35 @@
-/** Reads request parameters from the query string and from a URL-encoded body of limited size. */
+/**
+ * Reads parameters from the query and from a URL-encoded body, and checks them with valibot schemas. hono's `validator`
+ * does not fit here, because etcd's API accepts each parameter in either place.
+ */
 
-import { RefusedError } from "#lib/errors.ts";
+import * as v from "valibot";
+import { getErrorMessage, RefusedError } from "#lib/errors.ts";
+import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
-import { getNodeBindings, type HttpContext } from "./context.ts";
-import { V2Rejection } from "./v2-error.ts";
+import type { HttpContext } from "./context.ts";
+import { decodePath } from "./paths.ts";
+import { V2Rejection } from "./responses.ts";
 
-/** The largest request body. A registration has a few hundred bytes, and a DNS token with 100 members a few thousand. */
-const BODY_BYTES_MAX = 65_536;
 const FORM_TYPE = "application/x-www-form-urlencoded";
 const BROKEN_ESCAPE = /%(?![0-9a-f]{2})/i;
-const NO_PARAMETERS: URLSearchParams = new URLSearchParams();
+const QUOTED_LENGTH_MAX = 80;
+/** Enough for a cursor after the longest custom token. */
+const FLAG_VALUE_LENGTH_MAX = 2048;
 
-/** Returns the query of an absolute URL without the `?`, or an empty string. */
-export function getQueryString(url: string): string {
+// ---- reading
+
+/** Call this before `c.req.param()`, which would catch an exception for each invalid escape, and so be slow. */
+export function requireDecodedPath(c: HttpContext): string {
+  const path = decodePath(c.req.path);
+  if (path === undefined) throw new V2Rejection("invalidField", "the path has a % that cannot be decoded");
+  return path;
+}
+
+/** Returns the query without the `?`, or an empty string. */
+export function getQueryString({ req: { url } }: HttpContext): string {
   const start = url.indexOf("?");
   return start === -1 ? "" : url.slice(start + 1);
 }
@@ -25,104 +40,184 @@ export function getQueryString(url: string): string {
  * @throws V2Rejection invalidForm.
  */
 export function getQueryParameters(c: HttpContext): URLSearchParams {
-  const text = getQueryString(c.req.raw.url);
-  return text === "" ? NO_PARAMETERS : parse(text);
+  return splitFields(getQueryString(c));
 }
 
 /**
  * Returns the parameters in the body.
- * @throws V2Rejection bodyTooLarge, or invalidForm for a compressed, malformed or non-form body.
+ * @throws V2Rejection invalidForm for a compressed, malformed or non-form body.
  */
-export function getFormParameters(c: HttpContext): Promise<URLSearchParams> {
-  const form = c.get("form") ?? readForm(c);
-  c.set("form", form);
-  return form;
+export async function getFormParameters(c: HttpContext): Promise<URLSearchParams> {
+  const text = c.req.method === "GET" ? "" : await c.req.text();
+  if (text === "") return new URLSearchParams();
+  const encoding = c.req.header("content-encoding") ?? "identity";
+  if (encoding.toLowerCase() !== "identity")
+    rejectForm(`the body is encoded (${quote(encoding)}); send it without Content-Encoding`);
+  const type = c.req.header("content-type") ?? FORM_TYPE;
+  if (type.split(";", 1)[0]?.trim().toLowerCase() !== FORM_TYPE)
+    rejectForm(`the body is ${quote(type)}; send a form: ${FORM_TYPE}`);
+  if (BROKEN_ESCAPE.test(text)) rejectForm("the body has a % that is not followed by two hex digits");
+  return splitFields(text);
 }
 
 /** Returns the parameters of the body and the query. The body takes precedence. */
 export async function getAllParameters(c: HttpContext): Promise<URLSearchParams> {
-  const form = await getFormParameters(c);
-  const inBody = new Set(form.keys());
-  return new URLSearchParams([...form, ...[...getQueryParameters(c)].filter(([name]) => !inBody.has(name))]);
+  const parameters = await getFormParameters(c);
+  const inBody = new Set(parameters.keys());
+  for (const [name, value] of getQueryParameters(c)) if (!inBody.has(name)) parameters.append(name, value);
+  return parameters;
 }
 
-async function readForm(c: HttpContext): Promise<URLSearchParams> {
-  const type = c.req.header("content-type");
-  const text = await readBodyText(c);
-  if (text === "") return NO_PARAMETERS;
-  const encoding = c.req.header("content-encoding");
-  if (encoding !== undefined && encoding.toLowerCase() !== "identity") {
-    throw new V2Rejection(
-      "invalidForm",
-      `the body is encoded (${quote(encoding)}); send it without Content-Encoding`,
-    );
-  }
-  if (type !== undefined && type.split(";", 1)[0]?.trim().toLowerCase() !== FORM_TYPE) {
-    throw new V2Rejection("invalidForm", `the body is ${quote(type)}; send a form: ${FORM_TYPE}`);
-  }
-  if (BROKEN_ESCAPE.test(text)) {
-    throw new V2Rejection("invalidForm", "the body has a % that is not followed by two hex digits");
-  }
-  return parse(text);
-}
-
-function parse(text: string): URLSearchParams {
-  const parameters = parseForm(text);
-  if (parameters !== undefined) return parameters;
-  throw new V2Rejection(
-    "invalidForm",
-    `there are too many parameters; send at most ${FIELDS_MAX}, or ${FIELDS_WITH_BAD_ESCAPE_MAX} if one has an invalid % escape`,
+function splitFields(text: string): URLSearchParams {
+  return (
+    parseForm(text) ??
+    rejectForm(
+      `there are too many parameters; send at most ${FIELDS_MAX}, or ${FIELDS_WITH_BAD_ESCAPE_MAX} if one has an invalid % escape`,
+    )
   );
 }
 
-/** Reads the body as text, without buffering more than BODY_BYTES_MAX. */
-export async function readBodyText(c: HttpContext): Promise<string> {
-  const declared = c.req.header("content-length");
-  if (declared !== undefined) {
-    if (declared === "0") return "";
-    // Node's parser enforces the declared length.
-    if (Number(declared) > BODY_BYTES_MAX) throw createTooLargeError(c);
-    return c.req.text();
-  }
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of (c.req.raw.body ?? []) as AsyncIterable<Uint8Array>) {
-    bytes += chunk.byteLength;
-    if (bytes > BODY_BYTES_MAX) throw createTooLargeError(c);
-    chunks.push(chunk);
-  }
-  return new TextDecoder().decode(Buffer.concat(chunks));
+function rejectForm(cause: string): never {
+  throw new V2Rejection("invalidForm", cause);
 }
 
-function createTooLargeError(c: HttpContext): V2Rejection {
-  // Close the connection after the response, leaving the request unread.
-  const outgoing = getNodeBindings(c)?.outgoing;
-  if (outgoing !== undefined) outgoing.shouldKeepAlive = false;
-  return new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`);
-}
+// ---- checking
 
-/** @throws RefusedError parameter_repeated. */
-export function requireSingleValue(name: string, values: readonly string[]): string | undefined {
-  if (values.length > 1) {
-    throw new RefusedError("parameter_repeated", `${name} is given ${values.length} times`, {
-      advice: "give it once",
-    });
+/**
+ * Each entry gets its parameter's text, or all texts if it is an array. Its messages say what is expected, and its
+ * description appears in `/openapi.json`.
+ */
+export type ParameterSchema =
+  | v.ObjectSchema<v.ObjectEntries, undefined>
+  | v.StrictObjectSchema<v.ObjectEntries, undefined>;
+
+export class ParameterError extends RefusedError {
+  /** A form marks the field of this name. */
+  readonly parameter: string;
+
+  constructor(parameter: string, problem: string, advice: string) {
+    super("bad_parameter", problem, { advice });
+    this.parameter = parameter;
   }
-  return values[0];
 }
 
-const QUOTED_LENGTH_MAX = 80;
+/** @throws ParameterError for an invalid or repeated parameter, and for an unknown one if the schema is strict. */
+export function parseParameters<S extends ParameterSchema>(
+  schema: S,
+  given: URLSearchParams,
+): v.InferOutput<S> {
+  const names = Object.keys(schema.entries);
+  const unknown =
+    schema.type === "strict_object" ? [...given.keys()].find((it) => !names.includes(it)) : undefined;
+  if (unknown !== undefined)
+    throw new ParameterError(unknown, `unknown parameter ${quote(unknown)}`, `expected ${names.join(", ")}`);
+  return parseEntries(schema, (name) => {
+    const values = given.getAll(name);
+    if (schema.entries[name]?.type === "array") return values;
+    if (values.length <= 1) return values[0];
+    throw new ParameterError(name, `${name} is given ${values.length} times`, "give it once");
+  });
+}
+
+/** Like `parseParameters`, but the first of several values counts, as in etcd. */
+export function parseEtcdParameters<S extends ParameterSchema>(
+  schema: S,
+  given: URLSearchParams,
+): v.InferOutput<S> {
+  return parseEntries(schema, (name) => given.get(name) ?? undefined);
+}
+
+function parseEntries<S extends ParameterSchema>(
+  schema: S,
+  read: (name: string) => unknown,
+): v.InferOutput<S> {
+  const input = Object.fromEntries(Object.keys(schema.entries).map((name) => [name, read(name)]));
+  const result = v.safeParse(schema, input, { abortEarly: true });
+  if (result.success) return result.output;
+  const [{ path, message }] = result.issues;
+  const name = String(path?.[0].key);
+  const value = path?.at(-1)?.value;
+  throw new ParameterError(
+    name,
+    `${name} is ${typeof value === "string" ? quote(value) : "missing"}`,
+    message,
+  );
+}
 
 /** Quotes and shortens client input for an error message. */
 export function quote(text: string): string {
   return JSON.stringify(truncate(text, QUOTED_LENGTH_MAX));
 }
 
-/** Reads a parameter like Go's `strconv.ParseBool`. Undefined if it is absent. @throws V2Rejection invalidField. */
-export function parseBooleanParameter(parameters: URLSearchParams, name: string): boolean | undefined {
-  const given = parameters.get(name);
-  if (given === null) return undefined;
-  const value = parseGoBool(given);
-  if (value !== undefined) return value;
-  throw new V2Rejection("invalidField", `${name} is ${quote(given)}; expected true or false`);
+// ---- schemas
+// All parameters arrive as text, so `metadata` gives the type that `/openapi.json` shows.
+
+export function defineText(description: string) {
+  return v.optional(v.pipe(v.string(), v.description(description)));
+}
+
+/** Accepts the same spellings as Go's `strconv.ParseBool`. */
+export function defineBoolean(description: string) {
+  return v.optional(
+    v.pipe(
+      v.string(),
+      v.description(description),
+      v.metadata({ type: "boolean" }),
+      v.transform(parseGoBool),
+      v.boolean("expected true or false"),
+    ),
+  );
+}
+
+/** A parameter whose value does not matter, so `?status` equals `?status=true`. */
+export function defineSwitch(description: string) {
+  return v.optional(
+    v.pipe(
+      v.string(),
+      v.description(description),
+      v.metadata({ enum: ["", "true"] }),
+      v.transform(() => true),
+    ),
+  );
+}
+
+type FlagEntries<F> = {
+  [K in keyof F]: v.GenericSchema<string | undefined, F[K] extends Flag<infer T> ? T : never>;
+};
+
+/**
+ * Derives a schema from the flags that a command has for the same request. It rejects unknown names, because a script
+ * with a mistyped filter would otherwise act on every token.
+ */
+export function defineFromFlags<F extends FlagTable>(
+  flags: F,
+): v.StrictObjectSchema<FlagEntries<F>, undefined> {
+  const entries = Object.entries(flags).map(([name, flag]) => [name, toFlagSchema(flag)]);
+  return v.strictObject(Object.fromEntries(entries) as FlagEntries<F>);
+}
+
+function toFlagSchema({ type, help, choices, fallback, parse }: Flag<unknown>): v.GenericSchema {
+  const text = v.pipe(
+    v.string(),
+    v.description(type === "time.Duration" ? `${help}, such as \`90m\` or \`2d\`` : help),
+    v.metadata({
+      enum: choices,
+      ...(type === "bool" && { type: "boolean" }),
+      ...(type === "int" && { type: "integer", default: fallback }),
+    }),
+    v.check(
+      ({ length }) => length <= FLAG_VALUE_LENGTH_MAX,
+      `expected at most ${FLAG_VALUE_LENGTH_MAX} characters`,
+    ),
+  );
+  return v.pipe(
+    v.optional(text),
+    v.rawTransform(({ dataset: { value }, addIssue }) => {
+      try {
+        return value === undefined ? fallback : parse(value);
+      } catch (error) {
+        return addIssue({ message: getErrorMessage(error) });
+      }
+    }),
+  );
 }

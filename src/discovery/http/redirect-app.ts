@@ -7,8 +7,8 @@ import { Hono } from "hono";
 import { NO_CHALLENGE } from "#wire/discovery/protocol.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
-import { parseUrlPath } from "./key-path.ts";
-import { plainTextError, v2Error } from "./v2-error.ts";
+import { parseUrlPath } from "./paths.ts";
+import { plainTextError, v2Error } from "./responses.ts";
 
 export interface PendingCertificate {
   readonly isIssued: boolean;

@@ -4,7 +4,7 @@
 
 import type { IncomingMessage, RequestListener } from "node:http";
 import type { Socket } from "node:net";
-import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { getRequestListener } from "@hono/node-server";
 import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
 import { joinHostPort, unmapIpv4 } from "#lib/host-port.ts";
@@ -27,8 +27,7 @@ import type { ClientAddresses } from "../access/client-address.ts";
 import type { OpenPolls } from "../access/client-limits.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
 import type { App } from "./context.ts";
-import { fetchHead } from "./head.ts";
-import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./v2-error.ts";
+import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./responses.ts";
 
 /** The size limit of the request line and headers together. */
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -212,11 +211,7 @@ function createRequestHandler(options: HttpServerOptions): RequestListener {
   const { app, hsts } = options;
   // If the service has no https address of its own, a load balancer in front of it terminates TLS.
   const isBehindBalancer = options.tls === undefined;
-  const fetch = (request: Request, env: unknown): Response | Promise<Response> =>
-    request.method === "HEAD"
-      ? fetchHead(app, request, env as HttpBindings)
-      : app.fetch(request, env as HttpBindings);
-  const listener = getRequestListener(fetch, {
+  const listener = getRequestListener(app.fetch, {
     // This handles an invalid request target or Host header, before routing.
     errorHandler: () =>
       v2Error("invalidField", "the request's target and host do not form a valid URL", options.index()),

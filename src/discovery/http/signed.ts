@@ -9,26 +9,30 @@ import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
 import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
+import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { readStoredMessage } from "../rules/signed/stored-messages.ts";
-import { getRequestCredentials, getRequestLane, type HttpContext, type HttpServices } from "./context.ts";
-import { parseKeyNames } from "./key-path.ts";
-import { getQueryParameters, readBodyText } from "./parameters.ts";
-import { V2Rejection, v2Response } from "./v2-error.ts";
+import type { HttpContext, HttpServices } from "./context.ts";
+import { V2Rejection, v2Response } from "./responses.ts";
 
-export function wantsSigned(c: HttpContext): boolean {
-  return c.req.url.includes("signed") && getQueryParameters(c).has("signed");
+export function readSignedMessages(services: HttpServices, c: HttpContext): Promise<Response> {
+  return respond(services, c, (token) => handleRead(c, token));
 }
 
-export async function serveSigned(services: HttpServices, c: HttpContext): Promise<Response> {
-  const [key] = parseKeyNames(c.req.path) ?? [];
-  if (key?.kind !== "signed" || key.node.type !== "directory")
+export function acceptSignedMessage(services: HttpServices, c: HttpContext): Promise<Response> {
+  return respond(services, c, (token) => handlePost(services, c, token));
+}
+
+async function respond(
+  services: HttpServices,
+  c: HttpContext,
+  handle: (token: Token) => Promise<SignedResult>,
+): Promise<Response> {
+  const token = c.get("token");
+  if (!isSignedToken(token))
     throw new V2Rejection("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
   // Clients of signed tokens never wait from an error's index, so an error response need not read the token.
   c.set("readIndex", services.discovery.baseIndex);
-  const serve = c.req.method === "POST" ? handlePost : handleRead;
-  const { cluster, index } = await serve(services, c, key.token).catch((error: unknown) =>
-    rethrow(services, error),
-  );
+  const { cluster, index } = await handle(token).catch((error: unknown) => rethrow(services, error));
   const state = cluster === undefined ? { registrations: [] } : toSignedState(services, cluster);
   return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
 }
@@ -60,8 +64,8 @@ interface SignedResult {
   readonly index: number;
 }
 
-async function handleRead({ discovery }: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
-  const found = await discovery.findInTurn(token, getRequestLane(c));
+async function handleRead(c: HttpContext, token: Token): Promise<SignedResult> {
+  const found = await c.get("findToken")(token);
   if (found.type !== "live") return rejectMissingToken(found.tombstone);
   if (!isSignedCluster(found.cluster)) return rejectMissingToken(undefined);
   return found;
@@ -69,10 +73,10 @@ async function handleRead({ discovery }: HttpServices, c: HttpContext, token: To
 
 async function handlePost(services: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
   const { access, discovery, metrics, rateLimit } = services;
-  const credentials = getRequestCredentials(services, c);
+  const credentials = c.get("credentials");
   const { from } = credentials;
   const body =
-    parseJsonObject(await readBodyText(c)) ??
+    parseJsonObject(await c.req.text()) ??
     rejectRequest("value_malformed", "the body is not a JSON object", {
       advice: "expected key, message and signature",
     });

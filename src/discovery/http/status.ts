@@ -43,19 +43,16 @@ import {
 } from "../rules/signed/current-members.ts";
 import { getStoredDescriptor, getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
-import type { HttpContext, HttpServices } from "./context.ts";
-import { v2Response } from "./v2-error.ts";
-import { buildWarningHeader } from "./warning-header.ts";
+import type { HttpServices } from "./context.ts";
+import { buildWarningHeader, v2Response } from "./responses.ts";
 
 export const STATUS_TYPE = "application/vnd.quorate+json";
 
-/** Whether the request has `?status`, or accepts the status's media type. */
-export function wantsStatus(c: HttpContext, parameters: URLSearchParams): boolean {
-  return parameters.has("status") || (c.req.header("accept")?.includes(STATUS_TYPE) ?? false);
-}
-
-/** @param index The registry index at which `cluster` was read. */
-export function respondWithStatus(services: HttpServices, cluster: TokenCluster, index: number): Response {
+/** `index` is the registry index at which `cluster` was read. */
+export function respondWithStatus(
+  services: HttpServices,
+  { cluster, index }: { readonly cluster: TokenCluster; readonly index: number },
+): Response {
   const status = buildTokenStatus(services, cluster);
   const headers = { "Content-Type": STATUS_TYPE, Vary: "Accept", ...buildWarningHeader(status.warnings) };
   return v2Response(200, `${JSON.stringify(status, undefined, 2)}\n`, index, headers);

@@ -3,8 +3,7 @@
  * `node.nodes[]`, `createdIndex` and `modifiedIndex`, and panics on a 200 without a `node`.
  * Source: etcd server/etcdserver/api/v2store/{event,node_extern}.go.
  */
-import type { TokenCluster, TokenMember } from "../rules/cluster.ts";
-import type { KeyName } from "./key-path.ts";
+import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 
 export interface V2Node {
   readonly key: string;
@@ -17,23 +16,23 @@ export interface V2Node {
 
 export type V2Action = "get" | "create" | "set" | "delete";
 
-export function memberNode(key: KeyName, member: TokenMember): V2Node {
-  return leaf(`${key.key}/${member.id}`, member.value, member.createdIndex);
+export function memberNode(token: Token, member: TokenMember): V2Node {
+  return leaf(`/${token}/${member.id}`, member.value, member.createdIndex);
 }
 
 /** Lists the members by rank, or by key if `sorted`. Like etcd, it hides names that begin with `_`. */
-export function directoryNode(key: KeyName, cluster: TokenCluster, sorted: boolean): V2Node {
-  const nodes = cluster.members.map((member) => memberNode(key, member));
+export function directoryNode(cluster: TokenCluster, sorted = false): V2Node {
+  const nodes = cluster.members.map((member) => memberNode(cluster.token, member));
   if (sorted) nodes.sort((a, b) => (a.key < b.key ? -1 : 1));
-  return directory(key.key, nodes, cluster.createdIndex);
+  return directory(`/${cluster.token}`, nodes, cluster.createdIndex);
 }
 
-export function sizeNode(key: KeyName, cluster: TokenCluster): V2Node {
-  return leaf(`${key.key}/_config/size`, String(cluster.size), cluster.createdIndex);
+export function sizeNode(cluster: TokenCluster): V2Node {
+  return leaf(`/${cluster.token}/_config/size`, String(cluster.size), cluster.createdIndex);
 }
 
-export function configNode(key: KeyName, cluster: TokenCluster): V2Node {
-  return directory(`${key.key}/_config`, [sizeNode(key, cluster)], cluster.createdIndex);
+export function configNode(cluster: TokenCluster): V2Node {
+  return directory(`/${cluster.token}/_config`, [sizeNode(cluster)], cluster.createdIndex);
 }
 
 /** Encodes an event. Only deletions have a `prevNode`. */

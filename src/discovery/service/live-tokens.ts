@@ -80,7 +80,7 @@ export class LiveTokens {
     needsTurn: (cluster: TokenCluster) => boolean = () => true,
   ): Promise<TokenLookup> {
     const found = await this.find(token);
-    if (found.type !== "live" || !needsTurn(found.cluster)) return found;
+    if (found.type !== "live" || !needsTurn(found.cluster) || lane.takeTurn()) return found;
     // Thousands of waiting requests could each keep their own copy of a large cluster, so it is read again instead.
     if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.#findAgainInTurn(token, lane);
     await lane.nextTurn();

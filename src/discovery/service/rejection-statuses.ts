@@ -1,4 +1,4 @@
-/** The status of each rejection in both protocols: the name of a v2 error (http/v2-error.ts), and a gRPC code. Pure. */
+/** The status of each rejection in both protocols: the name of a v2 error (http/responses.ts), and a gRPC code. Pure. */
 import type { ErrorCode, RejectionCode } from "#lib/error-codes.ts";
 import { Code } from "#wire/proto/rpc-error.ts";
 

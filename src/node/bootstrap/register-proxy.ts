@@ -1,6 +1,5 @@
 /** Tells quorate's discovery service about a proxy, so that the token's page can list it. etcd's proxy does not do this. */
 
-import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
 import { createTokenService, requestStatus } from "#client/http/token-service.ts";
 import { formatMemberValue } from "#client/registration/initial-cluster.ts";
 import { sendV2 } from "#client/v2/requests.ts";
@@ -9,6 +8,7 @@ import { openDiscoveryRpc } from "#client/v3/rpc.ts";
 import type { NodeConfig } from "#etcd/config/node-config.ts";
 import { DEFAULT_PEER_URL } from "#etcd/config/node-flags.ts";
 import { matchesSchema } from "#lib/schema.ts";
+import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 
 /** The proxy's start waits at most this long for each request. */

@@ -1,4 +1,4 @@
-/** The JSON of `/admin/tokens` and `/admin/storage`. The rules in token-status.ts apply to every exported interface. Pure. */
+/** The JSON of `/admin/tokens` and `/admin/storage`. response-schemas.ts describes each field. Pure. */
 import type { TimeText, TokenStatus } from "./token-status.ts";
 
 /** The most tokens in one response. */
@@ -18,29 +18,20 @@ export interface TokenSummary
     | "health"
     | "checked_at"
   > {
-  /** Hash of the token, which identifies it in the log. */
   readonly hash: string;
-  /** The token itself. */
   readonly token: string;
-  /** Name of the key that created the token. */
   readonly created_by?: string | undefined;
-  /** Time of the last report. */
   readonly reported_at?: TimeText | undefined;
-  /** The reason why the cluster does not form, or is not healthy. */
   readonly problem?: string | undefined;
-  /** The next step for the operator. It is absent if the service knows no remedy. */
   readonly advice?: string | undefined;
 }
 
 export interface TokenList {
-  /** One page of tokens; may be empty even if more pages follow. */
   readonly tokens: readonly TokenSummary[];
-  /** The `cursor` for the next request; absent at the end. */
   readonly next?: string | undefined;
 }
 
 export interface TokenDetails extends TokenSummary, TokenStatus {
-  /** Discovery URL, or the URL of a signed token's page. */
   readonly url: string;
 }
 
@@ -48,45 +39,30 @@ export interface TokenDetails extends TokenSummary, TokenStatus {
 export const NETWORKS_MAX = 2000;
 
 export interface NetworkUse {
-  /** An IPv4 /24, an IPv6 /48, or `key NAME`. It is empty for tokens whose creator is unknown. */
   readonly network: string;
-  /** Storage that the tokens created by this network take. */
   readonly bytes: number;
-  /** Requests and connections that this front end's limits have rejected since its start. */
   readonly rejections: number;
 }
 
 export interface StorageUse {
-  /** The storage limit. */
   readonly limit_bytes: number;
-  /** Room for new tokens, including the part that needs a key. */
   readonly free_bytes: number;
-  /** True while the tokens are still being counted, so that the figures are too low. */
   readonly counting?: boolean | undefined;
-  /** The networks that use the storage, largest first. */
   readonly networks: readonly NetworkUse[];
 }
 
 /** The tokens and tombstones that a purge deletes in one network. */
 export interface PurgeCount {
-  /** An IPv4 /24, an IPv6 /48, or `key NAME`. */
   readonly network: string;
-  /** Tokens that were deleted, or would be without `confirm`. */
   readonly tokens: number;
-  /** How many of those tokens are permanent. */
   readonly permanent: number;
-  /** Tombstones that were deleted, or would be without `confirm`. */
   readonly tombstones: number;
-  /** Matches that are kept because they are protected. */
   readonly protected: number;
-  /** Storage that the deletion frees. */
   readonly bytes: number;
 }
 
 export interface PurgeResult {
-  /** The matches of this request, by network; may be empty even if more pages follow. */
   readonly networks: readonly PurgeCount[];
-  /** The `cursor` for the next request; absent at the end. */
   readonly next?: string | undefined;
 }
 

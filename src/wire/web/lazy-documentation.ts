@@ -1,6 +1,8 @@
 /** Loads the documentation and its libraries at their first request, which most servers never get. */
+
+import type { IncomingMessage } from "node:http";
 import { html } from "hono/html";
-import type { Lane } from "#lib/limits/scheduler.ts";
+import { getLane, ownLane } from "#lib/limits/scheduler.ts";
 import { loadLate } from "#lib/load-late.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { Documentation } from "./documentation.ts";
@@ -19,7 +21,7 @@ export class LazyDocumentation {
   }
 
   /** Like `Documentation.respond`, but responds with 503 if an upgrade has replaced the files before they were read. */
-  async respond(url: string, lane: Lane): Promise<Response> {
+  async respond(url: string, incoming?: IncomingMessage): Promise<Response> {
     this.#loading ??= loadLate(() => import("./documentation.ts"));
     const module = await this.#loading;
     if (this.#loaded === undefined && !isUpgraded()) {
@@ -27,7 +29,7 @@ export class LazyDocumentation {
       // The upgrade may have begun while the files were read.
       if (!isUpgraded()) this.#loaded = documentation;
     }
-    if (this.#loaded !== undefined) return this.#loaded.respond(url, lane);
+    if (this.#loaded !== undefined) return this.#loaded.respond(url, incoming ? getLane(incoming) : ownLane);
     const title = "The documentation needs a restart";
     const main = html`<h1>${title}</h1>
 <p>quorate was upgraded or removed while this server was running, so the documentation of the running version is gone. Restart the server, or run <code>quorate docs</code> to read the installed version.</p>`;

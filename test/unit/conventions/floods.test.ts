@@ -60,6 +60,7 @@ test("every query parameter that selects a handler of the service has a flood in
     (route) => new URLSearchParams(route.split("?")[1]),
   );
   const names = findMatches("src/discovery/http/", /(?:parameters|getQueryParameters\(c\))\.has\("(\w+)"\)/g);
+  names.push(...findMatches("src/discovery/http/", /(\w+): defineSwitch/g));
   expect(names.filter((name) => !queries.some((query) => query.has(name)))).toEqual([]);
 });
 

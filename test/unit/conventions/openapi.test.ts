@@ -1,42 +1,46 @@
 /** `/openapi.json` is valid and covers every route. test/unit/discovery/http/openapi.slow.test.ts compares it with real responses. */
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { expect, test } from "vitest";
-import { FORMS, OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
+import { OPERATIONS, PAGES } from "#scripts/reference/openapi/operations.ts";
 import { openHarness } from "../discovery/http/harness.ts";
 
 const operations = Object.values(OPERATIONS).flat();
 
-test("every route is in scripts/reference/openapi/operations.ts, as an operation or in PAGES", async () => {
+/** These routes only reject a request, serve a page's form, or list etcd's hidden directory. */
+const UNDESCRIBED = [
+  "POST /{token}/members",
+  "PUT /{token}",
+  "GET /{token}/_config",
+  ...["PUT", "DELETE"].flatMap((method) => [`${method} /{token}/_config`, `${method} /{token}/_config/size`]),
+];
+
+test("the routes are exactly the operations and pages in scripts/reference/openapi/operations.ts", async () => {
   const { routes } = (await openHarness()).app;
   const described = [
-    ...operations.flatMap(({ methods, path, route = path }) =>
-      [...methods, "ALL"].map((method) => `${method} ${route}`),
+    ...operations.flatMap(({ methods, path }) =>
+      methods.map((method) => `${method} ${path.replace(/\{path\}.*/, "*")}`),
     ),
-    ...Object.keys(PAGES).flatMap((path) => [`GET ${path}`, `ALL ${path}`]),
-    ...FORMS.map((path) => `POST ${path}`),
+    ...Object.keys(PAGES).map((path) => `GET ${path}`),
   ];
-  const real = routes.map(({ method, path }) => `${method} ${path}`);
-  expect(real.filter((route) => !described.includes(route))).toEqual([]);
-});
-
-test("every operation and page in scripts/reference/openapi/operations.ts has a route", async () => {
-  const { routes } = (await openHarness()).app;
-  const missing = operations
-    .flatMap(({ methods, path, route = path }) => methods.map((method) => `${method} ${route}`))
-    .filter((route) => !routes.some(({ method, path }) => `${method} ${path}` === route));
-  expect(missing).toEqual([]);
-  expect(Object.keys(PAGES).filter((page) => !routes.some(({ path }) => path === page))).toEqual([]);
+  const real = routes
+    .map(({ method, path }) => `${method} ${path.replaceAll(/\/:(\w+)[^/]*/g, "/{$1}")}`)
+    .map((route) => route.replace("ALL /admin/*", "GET /admin/*"))
+    .filter((route) => !route.startsWith("ALL "));
+  expect(new Set(real)).toEqual(new Set([...described, ...UNDESCRIBED]));
 });
 
 test("a route for all methods serves none that is missing from /openapi.json", async () => {
   const { app, createToken } = await openHarness();
   const token = (await createToken()).slice(1);
   const served: string[] = [];
-  for (const [route, described] of Map.groupBy(operations, (it) => it.route ?? it.path))
+  for (const [path, described] of Map.groupBy(operations, (it) => it.path))
     for (const method of ["GET", "PUT", "POST", "PATCH", "DELETE"]) {
       if (described.some(({ methods }) => methods.includes(method))) continue;
-      const { status } = await app.request(route.replace(/\*|:token[^/]+/, token), { method });
-      if (status !== 405) served.push(`${method} ${route}`);
+      const { status } = await app.request(path.replace("{token}", token).replaceAll(/\{\w+\}/g, "a"), {
+        method,
+      });
+      const isReadOnly = UNDESCRIBED.includes(`${method} ${path.replace("v2/keys/{path}", "{token}")}`);
+      if (status !== (isReadOnly ? 403 : 405)) served.push(`${method} ${path}`);
     }
   expect(served).toEqual([]);
 });

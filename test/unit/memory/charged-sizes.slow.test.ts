@@ -37,7 +37,7 @@ interface ChargedKind {
 const poll = (client: HoldingClient, token: string): Promise<string> =>
   client.sendHttp1({ path: `${token}?wait=true` }, "HTTP/1.1 200");
 const openPage = (client: HoldingClient, token: string): Promise<string> =>
-  client.sendHttp1({ path: token, headers: { accept: "text/event-stream" } }, "event: view");
+  client.sendHttp1({ path: token, headers: { accept: "text/event-stream" } }, "event: change");
 const encodeTokenWatch = (token: string): Uint8Array => encodeWatch(`/_etcd/registry${token}/members/`);
 
 const KINDS: readonly ChargedKind[] = [

@@ -210,7 +210,7 @@ const SERVICE_KINDS: readonly Kind[] = [
       const tokens = [await createToken(client), await createToken(client), await createToken(client)];
       let pages = 0;
       const send = ({ path, ...rest }: HttpRequest): Promise<unknown> =>
-        client.sendHttp1({ ...rest, path: `${tokens[pages++ % tokens.length]}${path}` }, "event: view");
+        client.sendHttp1({ ...rest, path: `${tokens[pages++ % tokens.length]}${path}` }, "event: change");
       return varyGet(send, { path: "?a", headers: { accept: "text/event-stream" } }, SERVICE_HEAD);
     },
   },
@@ -400,7 +400,7 @@ const NODE_KINDS: readonly Kind[] = [
     prepare(client) {
       const request = { path: "/ui/?a", headers: { accept: "text/event-stream" } };
       const { plain, ...others } = varyGet(
-        (each) => client.sendHttp1(each, "event: view"),
+        (each) => client.sendHttp1(each, "event: change"),
         request,
         NODE_BYTES,
       );

@@ -4,24 +4,24 @@ import { html } from "hono/html";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
 import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { getQuorum } from "#lib/quorum.ts";
 import { banner, copyable, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
 import type { PageContent } from "#wire/web/page.ts";
+import { ParameterError } from "../parameters.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 
 export interface RejectedForm {
   readonly input: URLSearchParams;
   readonly message: string;
-  /** The code of the RefusedError, if the input was at fault. */
-  readonly code: ErrorCode | undefined;
+  readonly error: unknown;
 }
 
-type Field = "size" | "key" | "label" | "domain" | "member" | "client-port";
+const FIELDS = ["size", "key", "label", "domain", "member", "client-port"] as const;
+type Field = (typeof FIELDS)[number];
 
 const FIELD_BY_CODE: Partial<Record<ErrorCode, Field>> = {
-  size_malformed: "size",
   size_out_of_range: "size",
-  client_port_malformed: "client-port",
   key_required: "key",
   bad_label: "label",
   bad_domain: "domain",
@@ -183,7 +183,9 @@ function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefine
 }
 
 function findInvalidField(rejected: RejectedForm | undefined): Field | undefined {
-  return rejected?.code && FIELD_BY_CODE[rejected.code];
+  const error = rejected?.error;
+  if (error instanceof ParameterError) return FIELDS.find((field) => field === error.parameter);
+  return error instanceof RefusedError ? FIELD_BY_CODE[error.code] : undefined;
 }
 
 function renderFieldError(field: Field, rejected: RejectedForm | undefined): Markup | "" {

@@ -1,17 +1,16 @@
 /** Serves browsers: the home page, live cluster pages and error pages. */
 
 import { html, raw } from "hono/html";
-import type { TokenLookup } from "#discovery/service/live-tokens.ts";
-import { logFailure } from "#discovery/service/log-failure.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
 import type { Discovery } from "#discovery/service/service.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import type { MemberChange } from "#wire/discovery/token-status.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { readAssets } from "#wire/web/assets.ts";
 import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#wire/web/components.ts";
-import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
+import { EventStreams } from "#wire/web/event-stream.ts";
 import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
 import {
   errorPage,
@@ -22,17 +21,10 @@ import {
   type PageContent,
   renderPageResponse,
 } from "#wire/web/page.ts";
-import {
-  getRequestCharge,
-  getRequestLane,
-  type HttpContext,
-  type HttpHandler,
-  type HttpServices,
-  OWNER_KEY_HEADER,
-} from "../context.ts";
-import { getDiscoveryUrl, type KeyName } from "../key-path.ts";
-import { getAllParameters } from "../parameters.ts";
-import { getV2ErrorStatus, type V2Rejection } from "../v2-error.ts";
+import { getNodeBindings, type HttpContext, type HttpServices } from "../context.ts";
+import type { HealthCheck } from "../monitoring.ts";
+import { getDiscoveryUrl } from "../paths.ts";
+import type { V2Rejection } from "../responses.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
 import { renderClusterPage } from "./cluster-page.ts";
 import { type RejectedForm, renderHomePage, renderMissingTokenPage } from "./home-page.ts";
@@ -53,141 +45,101 @@ const LINKS: readonly Link[] = [
   ["Status", "status"],
 ];
 
-/** Resolves to the reason why registrations cannot be stored, or to undefined if they can. */
-export type HealthCheck = () => Promise<string | undefined>;
-
-/** `key` is undefined if the path cannot refer to a token. */
-export interface KeyLookup {
-  readonly key: KeyName | undefined;
-  readonly found: TokenLookup;
-}
-
 export class BrowserPages {
   readonly #services: HttpServices;
-  readonly #streams: EventStreams;
+  readonly #streams = new EventStreams({ topicStreamsMax: CLUSTER_STREAMS_MAX, refreshMs: REFRESH_MS });
   readonly #documentation = new LazyDocumentation(LINKS, "/");
   readonly #isInstalled = findProgram("quorate") !== undefined;
-  readonly checkHealth: HealthCheck;
+  readonly #checkHealth: HealthCheck;
   readonly #statusPage: ReturnType<typeof createStatusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
     readAssets();
-    this.checkHealth = health;
+    this.#checkHealth = health;
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
-    this.#streams = new EventStreams({
-      topicStreamsMax: CLUSTER_STREAMS_MAX,
-      refreshMs: REFRESH_MS,
-      onError: (error) => logFailure(services.logger, "update of an open page", error),
-    });
     services.discovery.onChange(({ token }) => this.#streams.notifyChange(token));
   }
 
   async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {
     const { options, urls } = this.#services;
     const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), rejected);
-    return respondWithPage(c, withHealth(content, await this.checkHealth()), { status });
+    return respondWithPage(c, withHealth(content, await this.#checkHealth()), { status });
   }
 
   async serveStatus(c: HttpContext): Promise<Response> {
-    return respondWithPage(c, await this.#statusPage(await this.checkHealth()), { here: "status" });
+    return respondWithPage(c, await this.#statusPage(await this.#checkHealth()), { here: "status" });
   }
 
   serveDocumentation(c: HttpContext): Promise<Response> {
-    return this.#documentation.respond(c.req.raw.url, getRequestLane(c));
+    return this.#documentation.respond(c.req.url, getNodeBindings(c)?.incoming);
   }
 
-  /** Wraps the handler of `/new`. A browser is redirected to the new cluster, or gets the form again with the error. */
-  showCreated(create: HttpHandler): HttpHandler {
-    const show = async (c: HttpContext): Promise<Response> => this.#respondAfterCreate(c, await create(c));
-    return (c) =>
-      negotiateResponseKind(c.req.header("accept")) === "page" && c.req.method !== "HEAD"
-        ? show(c)
-        : create(c);
+  /** The redirect is relative, because the browser may use a different address than the members. */
+  serveCreated(c: HttpContext, token: Token, ownerKey: string | undefined): Response | Promise<Response> {
+    if (ownerKey === undefined) return seeOther(token);
+    return respondWithPage(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
   }
 
-  async #respondAfterCreate(c: HttpContext, response: Response): Promise<Response> {
-    const text = await response.text();
-    if (!response.ok) {
-      // If the body cannot be read, show the form without the user's input.
-      const input = await getAllParameters(c).catch(() => new URLSearchParams());
-      const code = c.error instanceof RefusedError ? c.error.code : undefined;
-      return this.serveHome(c, response.status, { input, code, message: text.trim() });
-    }
-    // The redirect is relative, because the browser may use a different address than the members.
-    const token = text.slice(text.lastIndexOf("/") + 1);
-    const ownerKey = response.headers.get(OWNER_KEY_HEADER);
-    return ownerKey === null
-      ? seeOther(token)
-      : respondWithPage(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
-  }
-
-  /**
-   * Serves a cluster's page, or the reason why its token is missing.
-   * @param failure The result of `checkHealth`.
-   */
-  serveCluster(c: HttpContext, lookup: KeyLookup, failure: string | undefined): Promise<Response> {
+  /** Serves a cluster's page, or the reason why its token is missing. */
+  async serveCluster(c: HttpContext): Promise<Response> {
+    c.set("errorFormat", "page");
+    const { token, findToken } = c.var;
+    // Check this first, so that nothing waits between the read and the rendering.
+    const failure = await this.#checkHealth();
+    const found = await findToken(token);
+    if (found.type === "live")
+      return respondWithPage(c, withHealth(this.#renderCluster(c, found.cluster), failure), { isLive: true });
     const root = getRelativeRoot(c.req.url);
-    if (lookup.key === undefined && !LIKE_A_TOKEN.test(c.req.path))
-      return respondWithPage(c, notFoundPage(root), { status: 404 });
-    const isLive = lookup.found.type === "live";
-    const content = withHealth(this.#render(this.#services.urls.getBaseUrl(c), root, lookup), failure);
-    return respondWithPage(c, content, isLive ? { isLive } : { status: 404 });
+    const content = renderMissingTokenPage(
+      found.tombstone,
+      root,
+      this.#services.options,
+      isSignedToken(token),
+    );
+    return respondWithPage(c, withHealth(content, failure), { status: 404 });
   }
 
-  /** Streams the live updates of a cluster's page. */
-  serveEvents(c: HttpContext, { key, found: first }: KeyLookup): Response {
-    const { discovery, clients, urls, polls, metrics } = this.#services;
-    const base = urls.getBaseUrl(c);
-    // A path with repeated slashes gets absolute links, so that all spellings of the path share one rendered view.
-    const root = new URL(c.req.url).pathname.includes("//") ? "/" : getRelativeRoot(c.req.url);
-    const token = key?.token;
-    // Do not keep `first` alive in the stream, because each request may have read its own copy of a large cluster.
-    const unknown: TokenLookup = { type: "unknown", index: first.index };
-    const address = clients.getAddress(c);
-    const lane = getRequestLane(c);
-    const render = async (): Promise<LiveView> => {
-      const failure = await this.checkHealth();
-      await lane.nextTurn();
-      const found = token === undefined ? unknown : await discovery.find(token);
-      const { main } = withHealth(this.#render(base, root, { key, found }), failure);
-      return { content: String(await main), over: found.type !== "live" };
-    };
-    const onOpen = (end: () => void): (() => void) => {
-      const forget = polls.add(address, end);
+  /** Tells a cluster's page when to update itself. */
+  serveEvents(c: HttpContext): Response {
+    const { polls, metrics } = this.#services;
+    return this.#streams.open(c, c.get("token"), (end) => {
+      const forget = polls.add(c.get("credentials").from, end);
       // The client has reached its limit. The browser reconnects shortly after the stream ends.
-      if (forget === undefined) queueMicrotask(end);
+      if (forget === undefined) end();
       metrics.openPages.inc();
       return () => {
         forget?.();
         metrics.openPages.dec();
       };
-    };
-    c.set("isLongLived", true);
-    const charge = getRequestCharge(c);
-    return this.#streams.open(token ?? "", `${base} ${root}`, render, onOpen, (bytes) => charge?.add(bytes));
+    });
   }
 
   serveEditResult(c: HttpContext, result: MemberChange | V2Rejection): Promise<Response> {
-    const status = result instanceof Error ? getV2ErrorStatus(result.reason) : 200;
+    const status = result instanceof Error ? result.status : 200;
     const tokenLink = getRelativeRoot(c.req.url) + c.req.param("token");
     return respondWithPage(c, renderEditResult(result, tokenLink), { status });
   }
 
-  serveError(c: HttpContext, { reason, message, headers }: V2Rejection): Promise<Response> {
-    const status = getV2ErrorStatus(reason);
+  serveNotFound(c: HttpContext): Promise<Response> {
+    const root = getRelativeRoot(c.req.url);
+    const content = LIKE_A_TOKEN.test(c.req.path)
+      ? renderMissingTokenPage(undefined, root, this.#services.options, false)
+      : notFoundPage(root);
+    return respondWithPage(c, content, { status: 404 });
+  }
+
+  serveError(c: HttpContext, { status, message, headers }: V2Rejection): Promise<Response> {
     return respondWithPage(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
   }
 
-  #render(base: string, root: string, { key, found }: KeyLookup): PageContent {
-    const { options, discovery, dns } = this.#services;
-    if (found.type !== "live")
-      return renderMissingTokenPage(found.tombstone, root, options, key?.kind === "signed");
-    const { cluster } = found;
+  #renderCluster(c: HttpContext, cluster: TokenCluster): PageContent {
+    const { options, discovery, dns, urls } = this.#services;
+    const base = urls.getBaseUrl(c);
     return renderClusterPage({
       cluster,
       base,
-      root,
+      root: getRelativeRoot(c.req.url),
       discoveryUrl: getDiscoveryUrl(cluster, base),
       isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: options.dnsClientPort,

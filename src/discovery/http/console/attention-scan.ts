@@ -4,12 +4,12 @@
  * background, only for the pages that show the result, and visitors get the previous result.
  */
 
+import { setImmediate } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { logFailure } from "#discovery/service/log-failure.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hasCode } from "#lib/errors.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
 import { findTokenProblem } from "../token-summary.ts";
 
 export const SCAN_LIMITS = {
@@ -136,7 +136,7 @@ export class AttentionScan {
       }
       if (cursor === undefined && step.next !== undefined) onLarge(summarize());
       cursor = step.next;
-      await ownLane.nextTurn();
+      await setImmediate();
     } while (cursor !== undefined);
     return summarize();
   }

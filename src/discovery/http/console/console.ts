@@ -7,7 +7,7 @@ import { html } from "hono/html";
 import { HTTPException } from "hono/http-exception";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import { EXTENSION } from "#discovery/rules/admin-parameters.ts";
-import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
@@ -15,18 +15,16 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { banner, seeOther } from "#wire/web/components.ts";
 import { errorPage, notFoundPage } from "#wire/web/page.ts";
-import { readParameters } from "../admin.ts";
+import { type App, type HttpContext, type HttpEnv, type HttpHandler, type HttpServices } from "../context.ts";
+import { toV2Rejection } from "../error-response.ts";
 import {
-  type App,
-  getRequestLane,
-  type HttpContext,
-  type HttpEnv,
-  type HttpHandler,
-  type HttpServices,
-} from "../context.ts";
-import { toPlainErrorResponse } from "../error-response.ts";
-import { parseKeyNames, parseUrlPath } from "../key-path.ts";
-import { getAllParameters, getFormParameters, getQueryParameters } from "../parameters.ts";
+  defineFromFlags,
+  getAllParameters,
+  getFormParameters,
+  getQueryParameters,
+  parseParameters,
+} from "../parameters.ts";
+import { decodePath, isTokenPath, KEYS_ROOT, parseUrlPath } from "../paths.ts";
 import { type AttentionResult, AttentionScan, SCAN_LIMITS } from "./attention-scan.ts";
 import { getRootPath, serveConsolePage } from "./layout.ts";
 import {
@@ -52,6 +50,7 @@ import {
 
 const PAGE_TOKENS = 25;
 const OVERVIEW_TOKENS = 5;
+const EXTEND_FORM = defineFromFlags({ by: EXTENSION });
 
 /** Creates the console. Without `--admin-key` or a sign-in link, every path gets a 403 with instructions. */
 export function createConsole(services: HttpServices): App {
@@ -122,7 +121,7 @@ export function createConsole(services: HttpServices): App {
     "/admin/extend",
     withToken(async (c, cluster, id) => {
       const given = (await getAllParameters(c)).get("by") ?? "";
-      const { by } = readParameters({ by: EXTENSION }, new URLSearchParams({ by: given }));
+      const { by } = parseParameters(EXTEND_FORM, new URLSearchParams({ by: given }));
       const now = discovery.systemNow();
       if (c.req.method !== "POST")
         return serveConsolePage(
@@ -170,14 +169,13 @@ async function loadListView(
   query: ListQuery,
   size: number,
 ): Promise<ListView> {
-  const lane = getRequestLane(c);
   // A position that was encrypted for another admin key leads to the first page.
   const after = links.decrypt(query.after) ?? "";
   const listed = usesScan(query) ? attention : undefined;
   const { clusters, next } =
     listed === undefined
-      ? await searchStore(discovery, { ...query, after }, size, lane)
-      : await selectAttention(discovery, listed, after, size, lane);
+      ? await searchStore(discovery, { ...query, after }, size)
+      : await selectAttention(discovery, listed, after, size);
   const stats = await readStats(discovery);
   const counts = {
     all: stats?.clusters,
@@ -215,17 +213,25 @@ async function handleSearch(
   const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];
   for (const word of typed) {
     const [label = ""] = word.split(".");
-    const path = /^https?:\/\/[^/]+\//.test(word)
-      ? parseUrlPath(word)
-      : `/${word.replace(/^_etcd\//, "v2/keys/$&")}`;
-    const named = isHashedLabel(label) ? await discovery.findByLabel(label) : parseKeyNames(path)?.[0];
+    const named = isHashedLabel(label) ? (await discovery.findByLabel(label))?.token : parsePastedToken(word);
     // Go straight to a single token: the index finds it at once, while a search for its hash reads the whole registry.
-    const found = named !== undefined && typed.length === 1 ? await discovery.find(named.token) : undefined;
+    const found = named !== undefined && typed.length === 1 ? await discovery.find(named) : undefined;
     if (found?.type === "live")
       return seeOther(`${getRootPath(c)}admin/token?id=${links.createId(found.cluster)}`);
-    words.push(named === undefined ? word : hashToken(named.token));
+    words.push(named === undefined ? word : hashToken(named));
   }
   return seeOther(getRootPath(c) + formatListPath({ ...query, search: words.join(" ") }));
+}
+
+/** Returns the token in a discovery URL, or in a part of one. */
+function parsePastedToken(word: string): Token | undefined {
+  const isUrl = /^https?:\/\/[^/]+\//.test(word);
+  const path = decodePath(isUrl ? parseUrlPath(word) : `/${word.replace(/^_etcd\//, "v2/keys/$&")}`);
+  if (path === undefined || !isTokenPath(path)) return undefined;
+  const [token] = path.startsWith(KEYS_ROOT)
+    ? path.slice(KEYS_ROOT.length).split("/_config")
+    : path.slice(1).split("/");
+  return token as Token;
 }
 
 function readListQuery(parameters: URLSearchParams): ListQuery {
@@ -236,11 +242,10 @@ function readListQuery(parameters: URLSearchParams): ListQuery {
   };
 }
 
-async function serveErrorPage(services: HttpServices, c: HttpContext, error: Error): Promise<Response> {
-  const response =
+function serveErrorPage(services: HttpServices, c: HttpContext, error: Error): Promise<Response> {
+  const { status, message } =
     error instanceof HTTPException
-      ? new Response("the request came from another site; use the console's own form", { status: 403 })
-      : toPlainErrorResponse(services, c, error);
-  const { status } = response;
-  return serveConsolePage(c, errorPage(status, (await response.text()).trim(), getRootPath(c)), { status });
+      ? { status: 403, message: "the request came from another site; use the console's own form" }
+      : toV2Rejection(services, c, error);
+  return serveConsolePage(c, errorPage(status, message, getRootPath(c)), { status });
 }

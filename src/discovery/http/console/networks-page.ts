@@ -19,10 +19,9 @@ import {
 } from "#wire/discovery/admin-api.ts";
 import { banner, formatMessageHtml, type Markup, seeOther } from "#wire/web/components.ts";
 import { getRelativeRoot, type Page, type PageContent } from "#wire/web/page.ts";
-import { readParameters } from "../admin.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
-import { getFormParameters, getQueryParameters } from "../parameters.ts";
+import { defineFromFlags, getFormParameters, getQueryParameters, parseParameters } from "../parameters.ts";
 
 const ROWS_MAX = 50;
 const INPUTS = [
@@ -33,11 +32,11 @@ const INPUTS = [
   { name: "older-than", label: "Older than", hint: "Such as 2d" },
   { name: "newer-than", label: "Newer than", hint: "Such as 90m" },
 ] as const;
-const FIELDS = {
+const FIELDS = defineFromFlags({
   ...PURGE_FILTERS,
   ...NETWORK_FILTERS,
   "previewed-at": withoutDefault(integer("time of the preview", 0, 0, Number.MAX_SAFE_INTEGER)),
-};
+});
 
 /** A GET shows the list, or with `preview` what a purge would delete. A POST deletes it. */
 export function serveNetworks(
@@ -70,12 +69,12 @@ export function serveNetworks(
 /** Parses the filters of a purge. A form also sends its empty fields, and one `network` field for each network. */
 function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQuery {
   const filled = [...given].filter(([name, value]) => value !== "" && name !== "preview");
-  const values = readParameters(FIELDS, new URLSearchParams(filled.filter(([name]) => name !== "network")));
+  const values = parseParameters(FIELDS, new URLSearchParams(filled.filter(([name]) => name !== "network")));
   const named = filled
     .filter(([name]) => name === "network")
-    .flatMap((field) => readParameters(FIELDS, new URLSearchParams([field])).network ?? []);
+    .flatMap((field) => parseParameters(FIELDS, new URLSearchParams([field])).network ?? []);
   const networks = named.length === 0 ? undefined : named;
-  const { largerThan, minRejections } = values;
+  const { "larger-than": largerThan, "min-rejections": minRejections } = values;
   return {
     networks:
       largerThan === undefined && minRejections === undefined
@@ -86,10 +85,10 @@ function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQu
             minRejections,
           }),
     label: values.label,
-    olderThanMs: values.olderThan,
-    newerThanMs: values.newerThan,
-    includesProtected: values.includeProtected,
-    previewedAt: values.previewedAt ?? Math.ceil(discovery.now()),
+    olderThanMs: values["older-than"],
+    newerThanMs: values["newer-than"],
+    includesProtected: values["include-protected"],
+    previewedAt: values["previewed-at"] ?? Math.ceil(discovery.now()),
   };
 }
 

@@ -1,8 +1,9 @@
 /** Selects the tokens for one page of the list, in the store's own order. */
+
+import { setImmediate } from "node:timers/promises";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { parseSearch } from "#discovery/rules/search-words.ts";
 import type { Discovery } from "#discovery/service/service.ts";
-import type { Lane } from "#lib/limits/scheduler.ts";
 import { type AttentionResult, rankAttention } from "./attention-scan.ts";
 
 export const FILTERS = ["all", "attention", "waiting", "complete"] as const;
@@ -39,7 +40,6 @@ export async function searchStore(
   discovery: Pick<Discovery, "list" | "systemNow">,
   { filter, search, after }: ListQuery,
   size: number,
-  lane: Lane,
 ): Promise<TokenSelection> {
   const state = filter === "waiting" || filter === "complete" ? filter : undefined;
   const query = { state, words: parseSearch(search), isNewestFirst: true };
@@ -52,7 +52,7 @@ export async function searchStore(
     const step = await discovery.list({ ...query, cursor: next, limit: size - clusters.length });
     clusters.push(...step.clusters.filter(isWanted));
     next = step.next;
-    await lane.nextTurn();
+    await setImmediate();
   } while (next !== undefined && clusters.length < size && performance.now() < deadline);
   if (next !== undefined && clusters.length === size) {
     const following = await discovery.list({ ...query, cursor: next, limit: 1 });
@@ -71,15 +71,15 @@ export async function selectAttention(
   { tokens }: AttentionResult,
   after: string,
   size: number,
-  lane: Lane,
 ): Promise<TokenSelection> {
   const start = Number(after) || 0;
   const end = start + size;
-  const found = await Promise.all(
-    tokens.slice(start, end).map((token) => lane.nextTurn().then(() => discovery.find(token))),
-  );
-  const clusters = found
-    .flatMap((it) => (it.type === "live" ? [it.cluster] : []))
-    .filter((cluster) => rankAttention(cluster, discovery.systemNow()) !== undefined);
+  const clusters: TokenCluster[] = [];
+  for (const token of tokens.slice(start, end)) {
+    const found = await discovery.find(token);
+    if (found.type === "live" && rankAttention(found.cluster, discovery.systemNow()) !== undefined)
+      clusters.push(found.cluster);
+    await setImmediate();
+  }
   return { clusters, next: end < tokens.length ? String(end) : undefined };
 }

@@ -25,7 +25,7 @@ import { sortByName } from "#wire/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
 import { renderDate } from "../browser/time-text.ts";
-import { getDiscoveryUrl } from "../key-path.ts";
+import { getDiscoveryUrl } from "../paths.ts";
 import { summarizeMembers } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
 import { findClusterName, formatListPath, renderStatusBadge } from "./list-page.ts";

@@ -15,7 +15,7 @@ import { forgetRequest } from "#wire/server/held-request.ts";
 import { negotiateResponseKind } from "#wire/web/accept.ts";
 import { findAsset } from "#wire/web/assets.ts";
 import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#wire/web/components.ts";
-import { EventStreams, type LiveView } from "#wire/web/event-stream.ts";
+import { EventStreams } from "#wire/web/event-stream.ts";
 import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
 import {
   errorPage,
@@ -82,7 +82,6 @@ export class Ui {
   readonly #streams = new EventStreams({
     topicStreamsMax: STREAMS_MAX,
     refreshMs: SAMPLE_INTERVAL_MS,
-    onError: (error) => logBug(this.#options.logger, `GET ${UI_PREFIX}`, error),
   });
 
   /** @param v2 Undefined if the v2 API is disabled. */
@@ -141,7 +140,7 @@ export class Ui {
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
     const documentation = new LazyDocumentation(this.#links, UI_PREFIX);
-    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, getLane(c.env.incoming)));
+    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, c.env.incoming));
     app.notFound((c) =>
       this.#sendPage(c, notFoundPage(getRelativeRoot(c.req.url, UI_PREFIX)), { status: 404 }),
     );
@@ -157,12 +156,8 @@ export class Ui {
   async #serveStatus(c: UiContext): Promise<Response> {
     if (negotiateResponseKind(c.req.header("accept")) !== "events" || c.req.method !== "GET")
       return this.#sendPage(c, await this.#renderStatus(), { isLive: true });
-    const render = async (): Promise<LiveView> => ({
-      content: String(await (await this.#renderStatus()).main),
-      over: false,
-    });
     forgetRequest(c.env.incoming);
-    return this.#streams.open(STATUS, "", render, (end) => {
+    return this.#streams.open(c, STATUS, (end) => {
       this.#ends.add(end);
       return () => this.#ends.delete(end);
     });

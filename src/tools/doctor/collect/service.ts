@@ -3,11 +3,11 @@
  * offer neither.
  */
 
-import { TOKEN_STATUS } from "#client/http/response-schemas.ts";
 import { findDnsToken, requestStatus, send, type TokenService } from "#client/http/token-service.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#wire/client/unreachable-error.ts";
 import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
 import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { ServiceFacts } from "../assess/service.ts";

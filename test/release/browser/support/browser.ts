@@ -12,9 +12,9 @@ export const chromiumFound = findProgram("chromium");
 /** The limit on everything that one page loads, uncompressed. */
 export const PAGE_BYTES_MAX = 60_000;
 
-/** Sums the sizes of the page and its files, including cached ones but not event streams. */
+/** Sums the sizes of the page and its files, including cached ones but not live updates. */
 export const LOADED_BYTES = `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
-  .filter(({ initiatorType }) => initiatorType !== "eventsource" && initiatorType !== "other")
+  .filter(({ initiatorType }) => !["eventsource", "fetch", "other"].includes(initiatorType))
   .reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0)`;
 
 let launched: Promise<Browser> | undefined;

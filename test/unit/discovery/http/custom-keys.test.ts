@@ -51,10 +51,10 @@ test("a custom token whose path looks like a member's key is read as a token", a
 test.each([
   ["0", "a cluster cannot have size 0"],
   ["101", "size 101"],
-  ["-1", 'the size is "-1"'],
-  ["3x", 'the size is "3x"'],
-  ["100000000000000000000000", 'the size is "100000000000000000000000"; expected value=N'],
-  ["", 'the size is ""'],
+  ["-1", 'value is "-1"'],
+  ["3x", 'value is "3x"'],
+  ["100000000000000000000000", 'value is "100000000000000000000000"; expected value=N'],
+  ["", 'value is ""'],
 ])("the size %j is rejected", async (value, words) => {
   const { put } = await openHarness();
   const answer = await readRejection(put(`${BASE}/_config/size`, value));
@@ -65,7 +65,7 @@ test.each([
 test("setting a size needs a value and honours prevExist, and registering needs an existing token", async () => {
   const { app, put } = await openHarness();
   const size = `${BASE}/_config/size`;
-  expect((await readRejection(app.request(size, { method: "PUT" }))).cause).toContain("the size is missing");
+  expect((await readRejection(app.request(size, { method: "PUT" }))).cause).toContain("value is missing");
   expect(await readRejection(put(`${size}?prevExist=true`, "3"))).toMatchObject({
     status: 404,
     errorCode: 100,

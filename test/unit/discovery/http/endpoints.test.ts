@@ -78,6 +78,7 @@ test("/metrics has discovery.etcd.io's names and ours", async () => {
   await put(`${path}/a2`, "m2=http://10.0.0.2:2380");
   await app.request("/health");
   await app.request(path, { method: "PROPFIND" });
+  await app.request(`/${"0".repeat(32)}`);
   await app.request("/nothing");
   const response = await app.request("/metrics");
   expect(response.headers.get("content-type")).toContain("text/plain; version=0.0.4");

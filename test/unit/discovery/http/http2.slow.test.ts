@@ -137,9 +137,9 @@ test("a live page gets each change over HTTP/2", async () => {
   const { stream } = client.send("GET", path, undefined, { accept: "text/event-stream" });
   let text = "";
   stream.on("data", (piece: string) => (text += piece));
-  await expect.poll(() => text).toMatch(/^retry: \d+\nevent: view\ndata: .*0 of 3/);
+  await expect.poll(() => text).toMatch(/^event: change\n/);
   await put(`${path}/a1`, M1);
-  await expect.poll(() => text).toMatch(/\n\nevent: view\ndata: .*1 of 3/);
+  await expect.poll(() => text).toMatch(/\n\nevent: change\n/);
 });
 
 test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", async () => {
@@ -273,8 +273,8 @@ describe("the HTTP/2 server", () => {
       expect([status, text]).toEqual([413, expect.stringContaining('"errorCode":210')]);
     }
     // The server never reads these bodies. They must not use up the connection's flow-control window.
-    for (let n = 0; n < 4; n++) {
-      expect((await client.request("PATCH", path, "x".repeat(200_000))).status).toBe(405);
+    for (let n = 0; n < 14; n++) {
+      expect((await client.request("PATCH", path, "x".repeat(60_000))).status).toBe(405);
     }
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   });

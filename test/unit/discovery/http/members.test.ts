@@ -154,7 +154,7 @@ test.for([
 test.for([
   ["a", undefined, 400, "is the last one"],
   ["x", undefined, 404, 'no member named "x"; its members are a'],
-  ["a", "", 400, "url is missing"],
+  ["a", "", 400, 'url is ""; give the member'],
   ["a", "http://a.DOMAIN:2380", 400, "in this token's own domain"],
   ["a", "http://a.elsewhere.test:2380", 400, "cannot move to the host name"],
   ["b", "http://10.0.0.2:2380", 403, "--max-size"],

@@ -26,7 +26,7 @@ async function serve(hardBytes: number) {
 
 test.for([
   ["long polls", "?wait=true&recursive=true", "*/*", /200 OK/],
-  ["live pages", "", "text/event-stream", /event: view/],
+  ["live pages", "", "text/event-stream", /event: change/],
 ] as const)("the network with the most %s loses them, and an older poll is still served", async (row) => {
   const [, query, accept, opened] = row;
   const { connect: openWire, budget, evicted, path, put } = await serve(300_000);

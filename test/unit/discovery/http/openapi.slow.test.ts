@@ -30,7 +30,8 @@ interface Document {
 
 const KEY = "a".repeat(16);
 /** Headers of HTTP itself. */
-const USUAL_HEADERS = /^(?:content-type|cache-control|vary|x-content-type-options|www-authenticate)$/;
+const USUAL_HEADERS =
+  /^(?:connection|content-type|cache-control|vary|x-content-type-options|www-authenticate)$/;
 /** The service reads these only to reject them. */
 const UNSUPPORTED = ["ttl", "prevValue", "prevIndex", "dir", "refresh"];
 
@@ -160,9 +161,9 @@ test("every described operation succeeds as described, and reads exactly its des
         ...parameters.filter((it) => it.in === "query").map((it) => it.name),
         ...fields,
       ]);
-      // One handler reads all keys of a token, and ignores these parameters below the token itself.
-      const ignored =
-        method === "get" && /(?:size|\{member\})$/.test(path) ? ["status", "sorted", "wait"] : UNSUPPORTED;
+      // A poll for the size is rejected, and only the registry can tell a custom token from a member's key.
+      const custom = path.startsWith("/v2") ? ["recursive"] : [];
+      const ignored = method === "get" ? ["wait", "waitIndex", ...custom] : UNSUPPORTED;
       const real = [...(read.get(name) ?? [])].filter((it) => described.has(it) || !ignored.includes(it));
       expect([name, new Set(real)]).toEqual([name, described]);
     }

@@ -23,7 +23,7 @@ test("a poll's headers arrive before its event", async () => {
   wire.write(`GET ${path}?recursive=true&wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
   const headers = await wire.waitFor(/\r\n\r\n/);
   expect(headers).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
-  expect(headers).toContain("X-Etcd-Index: 2\r\n");
+  expect(listHeaders(headers)).toContain("x-etcd-index: 2");
   expect(headers).toMatch(/\r\n\r\n$/);
   await harness.put(`${path}/a1`, M1);
   expect(await wire.waitFor(/\r\n0\r\n\r\n$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
@@ -94,6 +94,14 @@ test("absolute URLs, doubled slashes, OPTIONS * and HTTP/1.0 without Host are se
   );
 });
 
+/** Returns the lines of a response's head in order, with the names in lower case. */
+function listHeaders(head = ""): string[] {
+  return head
+    .replaceAll(/^[\w-]+:/gm, (name) => name.toLowerCase())
+    .split("\r\n")
+    .toSorted();
+}
+
 test("HEAD gets the same headers as GET, and no body, on every path", async () => {
   const harness = await openServer();
   const token = await harness.createToken();
@@ -115,7 +123,7 @@ test("HEAD gets the same headers as GET, and no body, on every path", async () =
     };
     const [headers, body] = (await send("GET")).split("\r\n\r\n");
     const [inHead, inBody] = (await send("HEAD")).split("\r\n\r\n");
-    expect([path, inHead?.split("\r\n").toSorted()]).toEqual([path, headers?.split("\r\n").toSorted()]);
+    expect([path, listHeaders(inHead)]).toEqual([path, listHeaders(headers)]);
     expect(headers).toContain(`\r\nContent-Length: ${body?.length}`);
     expect(inBody).toBe("");
   }
@@ -124,7 +132,7 @@ test("HEAD gets the same headers as GET, and no body, on every path", async () =
     "HEAD /new HTTP/1.1\r\nHost: q\r\n\r\nHEAD /metrics HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n",
   );
   expect(await wire.closed).toMatch(
-    /^HTTP\/1\.1 405 .*\r\nContent-Length: \d+\r\n.*200 OK.*Content-Length: \d+\r\n.*\r\n\r\n$/s,
+    /^HTTP\/1\.1 405 .*\r\nContent-Length: \d+\r\n.*200 OK.*Content-Length: \d+\r\n.*\r\n\r\n$/is,
   );
 });
 

@@ -30,6 +30,8 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
   const { app, token, id, expectUnchanged } = await open(exists);
   const escaped = `%${token.charCodeAt(0).toString(16)}${token.slice(1)}`;
   const roots = [token, `/${token}/`, escaped, `v2/keys/${token}`, `v2//keys%2F${escaped}`];
+  // No route matches an escaped token.
+  const getAdvice = (root: string): string => (root === escaped ? "no such path" : "quorate join");
   for (const root of roots)
     for (const below of ["", "/_config", "/_config/size", `/${id}`, "/b2", "/x/_config/size"])
       for (const [method, query] of [
@@ -43,7 +45,7 @@ test.for([true, false])("no v2 request lists or changes a signed token (exists: 
         const response = await app.request(`/${root}${below}?${query}`, { method });
         expect(response.status, `${method} ${root}${below}`).toBeGreaterThan(400);
         expect(await response.text()).toContain(
-          method === "GET" || method === "PUT" ? "quorate join" : "cause",
+          method === "GET" || method === "PUT" ? getAdvice(root) : "cause",
         );
       }
   await expectUnchanged();

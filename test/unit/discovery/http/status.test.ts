@@ -115,7 +115,6 @@ test.for<[string, HarnessOptions, string, RegExp]>([
   ["a service without DNS", {}, "TOKEN", /^this service does not serve DNS; start it with --listen-dns\n$/],
   ["a token without a name", { getDomain: () => undefined }, "TOKEN", /^this token has no name in the DNS/],
   ["an unknown token", { getDomain: () => "a.test" }, `/${"0".repeat(32)}`, /^[^{].*\/new\?size=3/],
-  ["a key below a token", { getDomain: () => "a.test" }, "TOKEN/_config/size", /the discovery URL itself/],
 ])("?domain explains its 404 for %s", async ([, options, path, text]) => {
   const { app, createToken } = await openHarness(options);
   const url = `${path.replace("TOKEN", await createToken())}?domain`;

@@ -1,6 +1,5 @@
 /** `/TOKEN` and the paths below it: etcd's v2 keys API as its discovery client uses it, including errors. */
 import { expect, test } from "vitest";
-import { fetchHead } from "#discovery/http/head.ts";
 import { selectByStore } from "#test/support/test-store.ts";
 import { fakeConnection, form, openHarness, readJson, readRejection } from "./harness.ts";
 
@@ -66,10 +65,10 @@ test("HEAD on a token responds like GET, and never waits", async () => {
   const { app, createToken } = await openHarness();
   const path = await createToken();
   for (const query of ["", "?wait=true&waitIndex=99"]) {
-    const response = await fetchHead(app, new Request(`http://q${path}${query}`, { method: "HEAD" }));
+    const response = await app.request(path + query, { method: "HEAD" });
     expect([response.status, response.headers.get("x-etcd-index")]).toEqual([200, "2"]);
-    // The app returns the body so that Content-Length is right. Node omits it from a HEAD response.
-    expect((await readJson(response)).node?.key).toBe(path);
+    const { length } = await (await app.request(path)).text();
+    expect(response.headers.get("content-length")).toBe(String(length));
   }
   expect((await app.request(UNKNOWN, { method: "HEAD" })).status).toBe(404);
 });
@@ -80,7 +79,7 @@ test("the advice for a missing token uses --public-url", async () => {
   expect(cause).toContain('curl "https://example.com/discovery/new?size=3"');
 });
 
-test("every unknown token or path gets the same 404 error", async () => {
+test("every unknown token gets the same 404 error", async () => {
   const { app, createToken, put } = await openHarness();
   await createToken();
   const cause =
@@ -98,12 +97,7 @@ test("every unknown token or path gets the same 404 error", async () => {
     `${UNKNOWN}/abc`,
     `${UNKNOWN}01234567`,
     `${UNKNOWN}?wait=true&waitIndex=1`,
-    "/new/x",
-    "/favicon.ico",
     "/v2/keys",
-    UNKNOWN.toUpperCase(),
-    UNKNOWN.slice(0, -1),
-    `/%00${UNKNOWN.slice(1)}`,
   ];
   for (const path of paths) {
     const response = await app.request(path);
@@ -119,6 +113,21 @@ test("every unknown token or path gets the same 404 error", async () => {
     status: 404,
     cause,
   });
+});
+
+test.each([
+  "/healthz",
+  "/new/x",
+  "/%",
+  UNKNOWN.toUpperCase(),
+  UNKNOWN.slice(0, -1),
+  `${UNKNOWN}0`,
+  `/%00${UNKNOWN.slice(1)}`,
+])("the unknown path %s gets etcd's 404 error, which says that the path is wrong", async (path) => {
+  const { app, put } = await openHarness();
+  const cause = expect.stringMatching(/^no such path: .* curl "http:\/\/localhost\/new\?size=3"$/);
+  for (const request of [app.request(path), app.request(`${path}/_config/size`), put(`${path}/abc`, M1)])
+    expect(await readRejection(request)).toEqual({ status: 404, errorCode: 100, cause });
 });
 
 test("a missing key below an existing token gets 404 with the key as the cause", async () => {

@@ -193,13 +193,11 @@ test("pages stay small whatever the keys and values are, and paging reaches ever
   }
 });
 
-test("the status page streams its content as server-sent events", async () => {
+test("the status page is told to update itself by server-sent events", async () => {
   const { url } = await serveUi();
   const { body } = await fetch(`${url}/ui/`, { headers: { Accept: "text/event-stream" } });
   const reader = (body ?? new ReadableStream()).getReader();
-  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain(
-    "<h1>Healthy: 1 of 1 member",
-  );
+  expect(new TextDecoder().decode((await reader.read()).value as Uint8Array)).toContain("event: change");
   await reader.cancel();
 });
 

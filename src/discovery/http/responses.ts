@@ -1,6 +1,6 @@
 /**
- * Maps rejections to etcd v2 errors. etcd prints `message (cause) [index]` when it exits, so `cause` holds our
- * explanation.
+ * Builds responses in etcd's v2 format and in plain text. Their headers are plain objects, which keeps the case of
+ * their names for scripts. etcd prints an error as `message (cause) [index]`, so `cause` holds our explanation.
  * Source of codes and messages: etcd server/etcdserver/api/v2error/error.go.
  */
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -43,6 +43,7 @@ export function getV2ErrorStatus(name: V2RejectionName): number {
 }
 
 export const JSON_TYPE = "application/json";
+export const NO_STORE = { "Cache-Control": "no-store" };
 
 /**
  * Formats etcd's JSON error.
@@ -69,19 +70,21 @@ export function v2Error(
 /** Builds a response with the headers of etcd's v2 API. */
 export function v2Response(
   status: number,
-  body: string | ReadableStream<Uint8Array>,
+  body: string,
   index: number,
   extra?: Readonly<Record<string, string>>,
 ): Response {
-  return new Response(body, {
-    status,
-    headers: {
-      "Content-Type": JSON_TYPE,
-      "X-Etcd-Index": String(index),
-      "Cache-Control": "no-store",
-      ...extra,
-    },
-  });
+  return new Response(body, { status, headers: { ...buildV2Headers(index), ...extra } });
+}
+
+export function buildV2Headers(index: number): Record<string, string> {
+  return { "Content-Type": JSON_TYPE, "X-Etcd-Index": String(index), ...NO_STORE };
+}
+
+const PLAIN = { "Content-Type": "text/plain; charset=utf-8", ...NO_STORE };
+
+export function plainText(text: string, extra?: Readonly<Record<string, string>>): Response {
+  return new Response(text, { headers: { ...PLAIN, ...extra } });
 }
 
 /** Builds a plain-text error, for `/new` and the other paths that etcd does not request. */
@@ -90,18 +93,27 @@ export function plainTextError(
   message: string,
   extra: Readonly<Record<string, string>> = {},
 ): Response {
-  return new Response(`${message}\n`, {
-    status,
-    headers: {
-      "Content-Type": "text/plain; charset=utf-8",
-      "X-Content-Type-Options": "nosniff",
-      "Cache-Control": "no-store",
-      ...extra,
-    },
-  });
+  const headers = { ...PLAIN, "X-Content-Type-Options": "nosniff", ...extra };
+  return new Response(`${message}\n`, { status, headers });
 }
 
-/** An error thrown by token routes. error-response.ts turns it into a response. */
+/** Longer lists are cut: some clients reject headers of several KB. */
+const WARNING_LENGTH_MAX = 2000;
+
+/**
+ * Builds the header `X-Quorate-Warning`, which is meant for people, or no header if there are no warnings. Characters
+ * outside printable ASCII are escaped as `\uXXXX`.
+ */
+export function buildWarningHeader(warnings: readonly string[]): Readonly<Record<string, string>> {
+  if (warnings.length === 0) return {};
+  const text = warnings
+    .join("; ")
+    .slice(0, WARNING_LENGTH_MAX)
+    .replaceAll(/[^\x20-\x7e]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return { "X-Quorate-Warning": text.slice(0, WARNING_LENGTH_MAX) };
+}
+
+/** An error that a route throws. error-response.ts turns it into a response. */
 export class V2Rejection extends Error {
   readonly reason: V2RejectionName;
   readonly headers: Readonly<Record<string, string>>;
@@ -111,5 +123,9 @@ export class V2Rejection extends Error {
     this.name = "V2Rejection";
     this.reason = reason;
     this.headers = headers;
+  }
+
+  get status(): number {
+    return getV2ErrorStatus(this.reason);
   }
 }

@@ -1,0 +1,272 @@
+/**
+ * The schemas of the service's JSON responses. Clients check responses with them, and `npm run generate` publishes them
+ * in `/openapi.json` and the reference. The compiler compares each one with its interface. Pure.
+ */
+import * as v from "valibot";
+import { defineObject, type Schema } from "#lib/schema.ts";
+import { ANNOUNCEMENT_KINDS } from "../signed/messages.ts";
+import type {
+  NetworkUse,
+  PurgeCount,
+  PurgeResult,
+  StorageUse,
+  TokenDetails,
+  TokenList,
+  TokenSummary,
+} from "./admin-api.ts";
+import type * as status from "./token-status.ts";
+
+export const TEXT = v.string();
+export const BOOLEAN = v.boolean();
+export const INTEGER = v.pipe(v.number(), v.integer());
+const TIME = v.pipe(v.string(), v.metadata({ format: "date-time" }));
+
+/** Lists the values, but accepts any text, because a newer service may send a value that this version does not know. */
+function defineChoice<const T extends string>(values: readonly T[]): Schema<T> {
+  return v.pipe(v.string(), v.metadata({ enum: values })) as Schema<string> as Schema<T>;
+}
+
+export function describe<T>(schema: Schema<T>, description: string): Schema<T> {
+  // Without `lazy`, `/openapi.json` would have a copy of a described object instead of a reference to it.
+  return v.pipe(schema.type === "object" ? v.lazy(() => schema) : schema, v.description(description));
+}
+
+export function describeOptional<T>(schema: Schema<T>, description: string) {
+  return v.optional(describe(schema, description));
+}
+
+export const STATUS_MEMBER = defineObject<status.StatusMember>({
+  id: describe(TEXT, "etcd's member ID in hex; empty in a DNS token, which never learns it"),
+  name: describe(TEXT, "the member's name; untrusted, so escape it before you display it"),
+  peer_urls: describe(v.array(TEXT), "URLs for other members"),
+  published_url: describeOptional(TEXT, "in a DNS token, the peer URL that etcd reads from the SRV records"),
+  client_urls: describeOptional(
+    v.array(TEXT),
+    "URLs for clients; absent until the cluster has reported the member. The list is empty until that member has started",
+  ),
+  rank: describe(INTEGER, "position in the list, from 0"),
+  role: describe(
+    defineChoice(["member", "learner", "proxy"]),
+    "a proxy registered after the cluster was full",
+  ),
+  registered_at: describeOptional(
+    TIME,
+    "time of the registration; absent for a reported member, and in a DNS token",
+  ),
+  from: describeOptional(
+    TEXT,
+    "address that the registration came from. It is absent whenever `registered_at` is",
+  ),
+  unconfirmed: describeOptional(
+    BOOLEAN,
+    "true for a founder that may still register after the token is complete. That is a v2 founder that has not confirmed a registration",
+  ),
+  condition: describeOptional(
+    defineChoice([
+      "leader",
+      "follower",
+      "learner",
+      "starting",
+      "stuck",
+      "no-leader",
+      "failed",
+      "unreachable",
+      "unknown",
+    ]),
+    "the member's state at the last check; unknown while the cluster is silent. Only a reported member has one",
+  ),
+  error: describeOptional(
+    TEXT,
+    "the last error of a failed member; untrusted, so escape it before you display it",
+  ),
+  version: describeOptional(TEXT, "etcd version"),
+  db_bytes: describeOptional(INTEGER, "size of its database"),
+  alarms: describeOptional(v.array(TEXT), "the alarms that it has raised"),
+  certificate_expires_at: describeOptional(
+    TIME,
+    "expiry of its peer or server certificate, whichever is earlier",
+  ),
+});
+
+export const WAITING_MEMBER = defineObject<status.WaitingMember>({
+  name: describe(TEXT, "the member's name"),
+  since: describe(TIME, "time of its registration"),
+});
+
+export const STATUS_REFUSAL = defineObject<status.StatusRefusal>({
+  time: describe(TIME, "time of the rejection"),
+  name: describe(TEXT, "the member's name, or empty"),
+  address: describe(TEXT, "the client's address"),
+  reason: describe(TEXT, "the error that the client got"),
+});
+
+export const STATUS_ANNOUNCEMENT = defineObject<status.StatusAnnouncement>({
+  name: describe(TEXT, "the machine's name; untrusted, so escape it before you display it"),
+  peer_urls: describe(v.array(TEXT), "the machine's addresses"),
+  agent_port: describeOptional(INTEGER, "port of the machine's agent"),
+  kind: describe(
+    defineChoice(ANNOUNCEMENT_KINDS.filter((kind) => kind !== "resolved")),
+    "the kind of announcement",
+  ),
+  reason: describe(TEXT, "the machine's explanation; untrusted, so escape it before you display it"),
+  time: describe(TIME, "when the machine last repeated it"),
+});
+
+export const STATUS_SIGNED = defineObject<status.StatusSigned>({
+  found_until: describeOptional(
+    TIME,
+    "end of the founding window. It is absent if the token was created for a running cluster",
+  ),
+  generation: describeOptional(
+    INTEGER,
+    "generation of the last report. It is absent before the first report, like the fields below",
+  ),
+  sequence: describeOptional(INTEGER, "sequence of the last report"),
+  reported_at: describeOptional(TIME, "time of the last report"),
+});
+
+export const MEMBER_CHANGE = defineObject<status.MemberChange>({
+  change: describe(
+    defineChoice(["added", "moved", "unchanged", "removed"]),
+    "the effect of the edit on the member",
+  ),
+  name: describe(TEXT, "the member's name"),
+  published_url: describe(
+    TEXT,
+    "the peer URL that etcd reads from the SRV records, or did until the removal",
+  ),
+  steps: describe(v.array(TEXT), "the steps that remain for the cluster, because the edit only changes DNS"),
+});
+
+/** These fields are in both the status and the admin API's summary. */
+const COMMON_FIELDS = {
+  kind: describeOptional(
+    defineChoice(["open", "dns", "signed"]),
+    "whether members register, the owner lists them, or the cluster reports them. Version 0.5 omits it",
+  ),
+  state: describe(
+    defineChoice(["waiting", "complete"]),
+    "complete once all members have registered, are listed or have been reported; `health` describes a running cluster",
+  ),
+  label: describeOptional(TEXT, "the creator's label"),
+  size: describe(INTEGER, "wanted number of voting members"),
+  registered: describe(
+    INTEGER,
+    "number of registrations, or of reported voting members. The registrations include proxies",
+  ),
+  proxy_count: describeOptional(
+    INTEGER,
+    "number of machines that have registered as proxies, whether or not they still run. Version 0.5 omits it",
+  ),
+  created_at: describe(TIME, "time of creation"),
+  expires_at: describeOptional(TIME, "time of expiry; absent if the token never expires"),
+  health: describeOptional(
+    defineChoice(["forming", "healthy", "degraded", "down", "split", "silent"]),
+    "the running cluster's health; absent until it has reported, or announced a fault",
+  ),
+  checked_at: describeOptional(TIME, "time at which a member last checked the cluster"),
+};
+
+const STATUS_FIELDS = {
+  ...COMMON_FIELDS,
+  summary: describe(TEXT, "the state in words"),
+  missing: describe(INTEGER, "number of members that can still join. Only voting members count"),
+  members: describe(v.array(STATUS_MEMBER), "the members of the last report, or else the registrations"),
+  waiting: describe(v.array(WAITING_MEMBER), "the members that wait for the missing ones"),
+  warnings: describe(v.array(TEXT), "risky settings"),
+  refusals: describe(v.array(STATUS_REFUSAL), "the last ten rejected registrations, oldest first"),
+  initial_cluster: describeOptional(TEXT, "value for etcd's --initial-cluster, once complete"),
+  domain: describeOptional(
+    TEXT,
+    "value for etcd's --discovery-srv. It is absent if the token has no name in the DNS",
+  ),
+  client_port: describe(INTEGER, "port in the client SRV records. The start commands use it too"),
+  permanent: describe(
+    BOOLEAN,
+    "whether the token has a member list or a domain, and so never expires. Such a token is never evicted either",
+  ),
+  lifetime: describe(TEXT, "until when the token and its DNS names last, and who needs them, in words"),
+  cluster_id: describeOptional(
+    TEXT,
+    "etcd's cluster ID in hex, if known. It is known once the cluster has reported or all its founders have registered",
+  ),
+  problems: describeOptional(
+    v.array(TEXT),
+    "why the cluster is not healthy, the worst first. It is absent whenever `health` is",
+  ),
+  last_backup_at: describeOptional(TIME, "time of the newest good backup"),
+  announcements: describeOptional(
+    v.array(STATUS_ANNOUNCEMENT),
+    "machines that wait or are in trouble; absent for an open token",
+  ),
+  signed: describeOptional(STATUS_SIGNED, "details of a signed token; absent for an open token"),
+};
+
+export const TOKEN_STATUS = defineObject<status.TokenStatus>(STATUS_FIELDS);
+
+// ---- the admin API
+
+const SUMMARY_FIELDS = {
+  ...COMMON_FIELDS,
+  hash: describe(TEXT, "hash of the token, which identifies it in the log"),
+  token: describe(TEXT, "the token itself"),
+  created_by: describeOptional(TEXT, "name of the key that created the token"),
+  reported_at: describeOptional(TIME, "time of the last report"),
+  problem: describeOptional(TEXT, "the reason why the cluster does not form, or is not healthy"),
+  advice: describeOptional(
+    TEXT,
+    "the next step for the operator. It is absent if the service knows no remedy",
+  ),
+};
+
+export const TOKEN_SUMMARY = defineObject<TokenSummary>(SUMMARY_FIELDS);
+
+export const TOKEN_LIST = defineObject<TokenList>({
+  tokens: describe(v.array(TOKEN_SUMMARY), "one page of tokens; may be empty even if more pages follow"),
+  next: describeOptional(TEXT, "the `cursor` for the next request; absent at the end"),
+});
+
+export const TOKEN_DETAILS = defineObject<TokenDetails>({
+  ...SUMMARY_FIELDS,
+  ...STATUS_FIELDS,
+  url: describe(TEXT, "discovery URL, or the URL of a signed token's page"),
+});
+
+export const NETWORK_USE = defineObject<NetworkUse>({
+  network: describe(
+    TEXT,
+    "an IPv4 /24, an IPv6 /48, or `key NAME`. It is empty for tokens whose creator is unknown",
+  ),
+  bytes: describe(INTEGER, "storage that the tokens created by this network take"),
+  rejections: describe(
+    INTEGER,
+    "requests and connections that this front end's limits have rejected since its start",
+  ),
+});
+
+export const STORAGE_USE = defineObject<StorageUse>({
+  limit_bytes: describe(INTEGER, "the storage limit"),
+  free_bytes: describe(INTEGER, "room for new tokens, including the part that needs a key"),
+  counting: describeOptional(
+    BOOLEAN,
+    "true while the tokens are still being counted, so that the figures are too low",
+  ),
+  networks: describe(v.array(NETWORK_USE), "the networks that use the storage, largest first"),
+});
+
+export const PURGE_COUNT = defineObject<PurgeCount>({
+  network: describe(TEXT, "an IPv4 /24, an IPv6 /48, or `key NAME`"),
+  tokens: describe(INTEGER, "tokens that were deleted, or would be without `confirm`"),
+  permanent: describe(INTEGER, "how many of those tokens are permanent"),
+  tombstones: describe(INTEGER, "tombstones that were deleted, or would be without `confirm`"),
+  protected: describe(INTEGER, "matches that are kept because they are protected"),
+  bytes: describe(INTEGER, "storage that the deletion frees"),
+});
+
+export const PURGE_RESULT = defineObject<PurgeResult>({
+  networks: describe(
+    v.array(PURGE_COUNT),
+    "the matches of this request, by network; may be empty even if more pages follow",
+  ),
+  next: describeOptional(TEXT, "the `cursor` for the next request; absent at the end"),
+});
