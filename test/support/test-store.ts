@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
@@ -29,7 +29,7 @@ export function getStoreFlags(folder: string): string[] {
 
 /** Lets a test replace methods of the layer below the registry. */
 export interface Intercept {
-  readonly sqlite?: (store: SqliteStore) => void;
+  readonly sqlite?: (store: SqliteRegistry) => void;
   readonly etcd?: (keyspace: Keyspace) => void;
 }
 
@@ -41,12 +41,11 @@ export async function openTestRegistry(
   zoneSettings?: string,
 ): Promise<Registry> {
   if (STORE === "sqlite") {
-    const { openSqliteStore } = await import("#discovery/registry/sqlite/sqlite.ts");
-    const store = await openSqliteStore(join(folder, "registry.db"));
+    const { openSqliteRegistry } = await import("#discovery/registry/sqlite/sqlite-registry.ts");
+    const store = await openSqliteRegistry(join(folder, "registry.db"), logger);
     await store.startJournal(zoneSettings);
     intercept.sqlite?.(store);
-    const { LocalRegistry } = await import("#discovery/registry/local-registry.ts");
-    return new LocalRegistry(store, logger);
+    return store;
   }
   const { EtcdRegistry } = await import("#discovery/registry/etcd/etcd-registry.ts");
   const { openSingleMemberKeyspace: patientKeyspace } = await import("./single-member-keyspace.ts");

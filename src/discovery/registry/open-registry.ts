@@ -6,11 +6,10 @@ import type { Logger } from "pino";
 import { REGISTRY_FILE, type ServeOptions } from "../config/serve-flags.ts";
 import { describeStore } from "../config/store-flags.ts";
 import { describeFrontEnd, FrontEnds } from "./front-ends.ts";
-import { LocalRegistry } from "./local-registry.ts";
 import type { Registry } from "./registry.ts";
 import { openBackupSocket } from "./sqlite/backup-socket.ts";
 import { unpackServiceFiles } from "./sqlite/service-files.ts";
-import { openSqliteStore } from "./sqlite/sqlite.ts";
+import { openSqliteRegistry } from "./sqlite/sqlite-registry.ts";
 
 export interface OpenedRegistry {
   readonly registry: Registry;
@@ -36,13 +35,13 @@ export async function openRegistry(
   const { etcd, data } = options;
   if (etcd === undefined) {
     const location = join(data, REGISTRY_FILE);
-    const store = await openSqliteStore(location, logger);
+    const store = await openSqliteRegistry(location, logger, options.memory.tokenCacheBytes);
     await store.startJournal(zoneSettings).catch(async (error: unknown) => {
       await store.close();
       throw error;
     });
     return {
-      registry: new LocalRegistry(store, logger, options.memory.tokenCacheBytes),
+      registry: store,
       location,
       serveBackups: () =>
         openBackupSocket(

@@ -1,6 +1,6 @@
 /**
- * The interface of the store that holds the service's tokens. local-registry.ts implements it for one process over
- * SQLite, and etcd/ for several front ends. Every method that reaches the store can throw an EnvironmentError.
+ * The interface of the store that holds the service's tokens. sqlite/ implements it for one process, and etcd/ for
+ * several front ends. Every method that reaches the store can throw an EnvironmentError.
  */
 
 import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";

@@ -1,14 +1,23 @@
 /** The changes, errors and figures of a registry's storage. */
 
+import { assert } from "#lib/assert.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, EnvironmentError, formatProblem, getErrorMessage } from "#lib/errors.ts";
 import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
+import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 
 /** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
 export type StoreChange = { readonly token: Token } & (
   | { readonly before: TokenCluster | undefined; readonly after: TokenCluster; readonly tombstone?: never }
   | { readonly before: TokenCluster; readonly after: undefined; readonly tombstone: Tombstone }
 );
+
+export function toStoreChange(old: StoredTokenState, next: TokenCluster | Tombstone): StoreChange {
+  const { token } = next;
+  if (isCluster(next)) return { token, before: isCluster(old) ? old : undefined, after: next };
+  assert(isCluster(old), () => "a tombstone must replace a cluster");
+  return { token, before: old, after: undefined, tombstone: next };
+}
 
 /** The store works, but it cannot hold one change. The rules should have rejected that change, so this is a bug. */
 export class RejectedChangeError extends Error {
@@ -18,6 +27,12 @@ export class RejectedChangeError extends Error {
   constructor(change: StoreChange, cause: unknown) {
     super(`the store rejected a change: ${getErrorMessage(cause)}`, { cause });
     this.change = change;
+  }
+
+  /** Returns the rejected change of a batch, and the later changes of its token, which were decided on top of it. */
+  selectLost<T extends StoreChange>(batch: readonly T[]): T[] {
+    const position = batch.findIndex((change) => change === this.change);
+    return batch.slice(position).filter(({ token }) => token === this.change.token);
   }
 }
 

@@ -102,7 +102,6 @@ export function createCluster(
     members: [],
     removed: [],
     sealedIndex: undefined,
-    // Keep the spreads last, because V8 is slow to add properties that follow a spread.
     ...(srvName && { srvName }),
     ...(idempotencyHash && { idempotencyHash, parametersHash }),
   };

@@ -3,7 +3,7 @@ import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { isPermanent, type TokenCluster, type TokenMember, type Tombstone } from "./cluster.ts";
-import { isCluster } from "./cluster-rules.ts";
+import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
 import { listAnnouncements } from "./signed/stored-messages.ts";
 
 /** The overhead of field names, numbers and keys in etcd's JSON, which is larger than an SQLite row. */
@@ -131,8 +131,21 @@ function getEnvelopeBytes(envelope: Envelope | undefined): number {
 }
 
 function getTextBytes(text: string | readonly string[]): number {
-  if (typeof text === "string" && /^[\w/-]*$/.test(text)) return text.length + 2;
   const json = JSON.stringify(text);
-  // Skip the encoding for ASCII, because it allocates a buffer, and every front end measures every new member.
-  return /^[ -~]*$/.test(json) ? json.length : utf8Encode(json).length;
+  const isAscii = /^[ -~]*$/.test(json);
+  return isAscii ? json.length : utf8Encode(json).length;
+}
+
+/** Estimates the heap that a state takes. */
+export function estimateBytes(state: StoredTokenState): number {
+  if (!isCluster(state)) return 256;
+  const refused = state.refusals?.reduce(
+    (sum, { name, reason, advice = "" }) => sum + 100 + 3 * (name.length + reason.length + advice.length),
+    0,
+  );
+  const signed = state.signed === undefined ? 0 : 8 * JSON.stringify(state.signed).length;
+  return state.members.reduce(
+    (sum, member) => sum + 400 + 4 * member.value.length,
+    512 + 64 * state.removed.length + (refused ?? 0) + signed,
+  );
 }

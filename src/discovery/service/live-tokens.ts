@@ -8,11 +8,11 @@ import type { ChangeListener, SyncListeners } from "../registry/change-listeners
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
 import type { StoreStats } from "../registry/store.ts";
-import { estimateBytes } from "../registry/token-cache.ts";
 import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import { applyExpiry, isCluster, isExpired } from "../rules/cluster-rules.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { isHashedLabel, normalizeDomain, plainLabelToToken } from "../rules/domain-name.ts";
+import { estimateBytes } from "../rules/footprint.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import type { TokenQuery } from "../rules/requests.ts";

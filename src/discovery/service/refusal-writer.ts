@@ -7,9 +7,9 @@
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import type { Registry } from "../registry/registry.ts";
-import { estimateBytes } from "../registry/token-cache.ts";
 import type { RefusedRegistration, Token, TokenCluster } from "../rules/cluster.ts";
 import { isCluster } from "../rules/cluster-rules.ts";
+import { estimateBytes } from "../rules/footprint.ts";
 import { withRefusal } from "../rules/refused-registrations.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 

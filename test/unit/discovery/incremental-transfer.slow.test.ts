@@ -8,8 +8,8 @@ import { type CopyTarget, copyRegistry } from "#discovery/registry/copy/copy-reg
 import { EtcdLocation, EtcdTarget } from "#discovery/registry/copy/etcd-copy.ts";
 import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { SERIAL_CYCLE } from "#discovery/registry/journal.ts";
-import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -356,11 +356,11 @@ test.for([
   vi.useFakeTimers({ toFake: ["Date"], now: Date.UTC(2026, 5) });
   onTestFinished(() => void vi.useRealTimers());
   const original = join(createTemporaryFolder(), "registry.db");
-  const store = await openSqliteStore(original);
+  const store = await openSqliteRegistry(original);
   await store.startJournal("port-2379");
   await store.close();
   for (const backup of [0, 1]) {
-    const used = await openSqliteStore(original);
+    const used = await openSqliteRegistry(original);
     await used.saveTime(Date.now());
     await used.close();
     await backUpSqlite(original, `${original}.${backup}`);

@@ -5,11 +5,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { copyRegistry } from "#discovery/registry/copy/copy-registry.ts";
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
-import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
-import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { isCluster, toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
 import { getErrorMessage } from "#lib/errors.ts";
@@ -30,10 +29,10 @@ const getRegistryPath = (folder: string): string => join(folder, REGISTRY_FILE);
 
 /** Opens a registry as `quorate serve` does, so that `quorate registry backup` can reach it. */
 async function serve(folder: string): Promise<Registry> {
-  const store = await openSqliteStore(getRegistryPath(folder), silentLogger, 1);
+  const store = await openSqliteRegistry(getRegistryPath(folder));
   const socket = await openBackupSocket(store, getRegistryPath(folder), silentLogger);
   onTestFinished(() => socket.close());
-  return new LocalRegistry(store, silentLogger);
+  return store;
 }
 
 async function backUp(folder: string): Promise<Registry> {
@@ -129,12 +128,11 @@ test.for(["a running service", "a stopped service", "etcd"] as const)(
   },
 );
 
-test("every token can be found after a crash at any step of the token index's flush", async () => {
+test("every token can be found after a crash at any step of creating, deleting and forgetting tokens", async () => {
   const random = new Random(SEED);
-  const generationTokens = random.between(3, 5);
-  const open = (folder: string) => openSqliteStore(getRegistryPath(folder), silentLogger, generationTokens);
+  const open = (folder: string) => openSqliteRegistry(getRegistryPath(folder));
   const clusters = Array.from({ length: 24 }, (_, at) => newNumberedCluster(at + 1));
-  const read = (store: SqliteStore): string[] =>
+  const read = (store: SqliteRegistry): string[] =>
     clusters.map(({ token }) => {
       const state = store.load(token);
       return state === undefined ? "unknown" : isCluster(state) ? "live" : "deleted";
@@ -153,10 +151,7 @@ test("every token can be found after a crash at any step of the token index's fl
     storage: createFolderStorage(folder),
     model: () => allowed,
     async run(step) {
-      const change = async (
-        next: (state: string, cluster: TokenCluster) => string,
-        work: () => Promise<unknown>,
-      ) => {
+      const change = async (next: (state: string, cluster: TokenCluster) => string, work: () => unknown) => {
         const [before = []] = allowed;
         const after = clusters.map((cluster, at) => next(before[at] ?? "", cluster));
         allowed = [before, after];
@@ -187,19 +182,9 @@ test("every token can be found after a crash at any step of the token index's fl
     running: { "the store": () => read(store) },
     crashed: {
       "a restart": restart,
-      "the resumed flush": async (copy) => {
-        const resumed = await open(copy);
-        for (let n = 100; n < 100 + 2 * generationTokens; n++)
-          await resumed.commit([save(newNumberedCluster(n))], n + 1);
-        await resumed.close();
-        return restart(copy);
-      },
     },
   });
   await store.close();
-  const db = new Database(getRegistryPath(folder));
-  expect(db.prepare("SELECT indexed_until FROM registry").pluck().get()).toBeGreaterThan(generationTokens);
-  db.close();
 });
 
 test.for([0, 19])(
@@ -220,18 +205,18 @@ test.for([0, 19])(
     };
     const folder = create();
     const migrated = create();
-    await (await openSqliteStore(getRegistryPath(migrated))).close();
+    await (await openSqliteRegistry(getRegistryPath(migrated))).close();
     const schemas = [readSchema(folder), readSchema(migrated)];
 
     await crashAtEveryStep({
       storage: createFolderStorage(folder),
       model: () => [format === 0 ? [] : ["m1"]],
-      run: async () => (await openSqliteStore(getRegistryPath(folder))).close(),
+      run: async () => (await openSqliteRegistry(getRegistryPath(folder))).close(),
       crashed: {
         "a restart": async (copy) => {
           // The previous version of quorate must still be able to start, until the migration is complete.
           expect(schemas).toContainEqual(readSchema(copy));
-          const store = await openSqliteStore(getRegistryPath(copy));
+          const store = await openSqliteRegistry(getRegistryPath(copy));
           const state = store.load(DUMPED_TOKEN);
           await store.close();
           expect(readSchema(copy)).toEqual(schemas[1]);

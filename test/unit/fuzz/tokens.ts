@@ -17,7 +17,7 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { isDnsToken, isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { v3NameToToken } from "#discovery/rules/v3-name.ts";
@@ -66,7 +66,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
   let time = NOW;
   let minted = 0;
   const mintToken = (): Token => String(minted++).padStart(32, "0") as Token;
-  let file: SqliteStore | undefined;
+  let file: SqliteRegistry | undefined;
   const registry = await openTestRegistry(folder, { sqlite: (store) => (file = store) }, logger);
   // A second front end knows only what etcd has stored.
   const secondRegistry = file ?? (await openTestRegistry(folder));
@@ -95,8 +95,11 @@ export async function fuzzTokens(seed: number): Promise<number> {
         const found = await discovery.find(v3NameToToken(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
-        if ("load" in secondRegistry) assert.deepEqual(secondRegistry.load(cluster.token), cluster);
-        else
+        if (file !== undefined) {
+          // A scan bypasses the cache.
+          const { states } = await file.scan(String(cluster.createdIndex - 1));
+          assert.deepEqual(JSON.parse(JSON.stringify(states[0])), JSON.parse(JSON.stringify(cluster)));
+        } else
           assert.equal(
             JSON.stringify((await secondRegistry.read(cluster.token, "current")).state),
             JSON.stringify(cluster),

@@ -7,9 +7,9 @@ import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
-import { openSqliteStore, type SqliteStore } from "../sqlite/sqlite.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
 import { PartialFile } from "../sqlite/sqlite-file.ts";
+import { openSqliteRegistry, type SqliteRegistry } from "../sqlite/sqlite-registry.ts";
 import type { StoreChange } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
@@ -20,16 +20,14 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
     const snapshot = join(folder, "snapshot.db");
     await backUpSqlite(file, snapshot, 0);
     const wasServed = await isRegistryInUse(file);
-    const store = await openSqliteStore(snapshot);
-    const index = store.lastIndex;
+    const store = await openSqliteRegistry(snapshot);
+    const index = store.index;
     return {
       location: file,
-      count: store.countRows(),
+      count: store.usage.countRows(),
       serial: index,
       indexFloor: index,
-      *tokens() {
-        for (const state of store.readStates()) yield { state, index };
-      },
+      tokens: () => readTokens(store, index),
       isChanging: async () => wasServed || (await isRegistryInUse(file)),
       close: () => store.close(),
     };
@@ -37,6 +35,15 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
     // Delete the snapshot now. The open file stays readable, and no tokens are left behind if the copy is killed.
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+async function* readTokens(store: SqliteRegistry, index: number): AsyncGenerator<CopiedToken> {
+  let cursor: string | undefined;
+  do {
+    const { states, next } = await store.scan(cursor);
+    for (const state of states) yield { state, index };
+    cursor = next;
+  } while (cursor !== undefined);
 }
 
 /** A transaction ends once it has this many tokens and members. */
@@ -50,7 +57,7 @@ export class SqliteTarget implements CopyTarget {
   readonly location: string;
   readonly #purpose: Purpose;
   readonly #part: PartialFile;
-  readonly #store: SqliteStore;
+  readonly #store: SqliteRegistry;
   readonly #batch: StoreChange[] = [];
   readonly #batchRowsMax: number;
   #files: readonly ServiceFile[] = [];
@@ -63,14 +70,14 @@ export class SqliteTarget implements CopyTarget {
     checkTargetIsFree(file, purpose);
     if (purpose === "registry") makeDirectory(dirname(file), 0o700);
     const part = new PartialFile(file);
-    return new SqliteTarget(file, purpose, part, await openSqliteStore(part.path), batchRowsMax);
+    return new SqliteTarget(file, purpose, part, await openSqliteRegistry(part.path), batchRowsMax);
   }
 
   private constructor(
     file: string,
     purpose: Purpose,
     part: PartialFile,
-    store: SqliteStore,
+    store: SqliteRegistry,
     batchRowsMax: number,
   ) {
     this.location = file;
@@ -86,7 +93,7 @@ export class SqliteTarget implements CopyTarget {
     return this;
   }
 
-  async add({ state, index }: CopiedToken): Promise<void> {
+  add({ state, index }: CopiedToken): Promise<void> {
     const { token } = state;
     const cluster = isCluster(state) ? state : buildPlaceholder(state);
     // SQLite uses this index as the row's key, so it must be unique. In etcd, every minted token is created at the same
@@ -97,16 +104,17 @@ export class SqliteTarget implements CopyTarget {
     this.#batch.push({ token, before: undefined, after: created });
     if (!isCluster(state)) this.#batch.push({ token, before: created, after: undefined, tombstone: state });
     this.#batchRows += 1 + cluster.members.length;
-    if (this.#batchRows >= this.#batchRowsMax) await this.#flush();
+    if (this.#batchRows >= this.#batchRowsMax) this.#flush();
+    return Promise.resolve();
   }
 
   async *readBack(): AsyncGenerator<CopiedToken> {
-    await this.#flush();
-    for (const state of this.#store.readStates()) yield { state, index: this.#lastIndex };
+    this.#flush();
+    yield* readTokens(this.#store, this.#lastIndex);
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
-    await this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
+    this.#store.commit([], Math.max(this.#lastIndex, indexFloor, serial + 1));
     await this.#store.close();
     finishBackup(this.#part.path, 0, this.#files);
     checkTargetIsFree(this.location, this.#purpose);
@@ -118,9 +126,9 @@ export class SqliteTarget implements CopyTarget {
     this.#part.discard();
   }
 
-  #flush(): Promise<void> {
+  #flush(): void {
     this.#batchRows = 0;
-    return this.#store.commit(this.#batch.splice(0), this.#lastIndex);
+    this.#store.commit(this.#batch.splice(0), this.#lastIndex);
   }
 }
 

@@ -2,9 +2,9 @@
 
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
 import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
-import { labelToKey, tokenToKey } from "../token-key.ts";
 import type { TokenRecord } from "./token-record.ts";
 
 /** Clusters are listed by the time at which they expire, and tombstones by the time at which they are forgotten. */

@@ -23,8 +23,6 @@ export interface TokenVersion {
 interface Pin {
   calls: number;
   newest: TokenVersion | undefined;
-  /** The last record that this front end sent, so that `decode` need not parse and check it again. */
-  sent?: { readonly value: string; readonly record: TokenRecord };
 }
 
 /** DNS has its own lane with one request in flight, so that a flood of random names delays only DNS. */
@@ -121,19 +119,19 @@ export class EtcdTokenReader {
     }
   }
 
-  /** Notes the value that a pinned call is about to write, so that `decode` can reuse its record. */
-  noteSentValue(token: Token, value: string, record: TokenRecord): void {
-    const pin = this.#pinned.get(token);
-    if (pin !== undefined) pin.sent = { value, record };
-  }
-
-  decode(token: Token, pair: KeyspacePair | undefined, revision: number): TokenVersion {
+  /**
+   * Every cached record comes from here. A decision's own record must not be cached, because its strings can be slices
+   * that keep a whole request in memory.
+   */
+  decode(
+    token: Token,
+    pair: Pick<KeyspacePair, "modRevision" | "value"> | undefined,
+    revision: number,
+  ): TokenVersion {
     if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
     const { modRevision, value } = pair;
     const cached = this.getCached(token);
-    const sent = this.#pinned.get(token)?.sent;
-    const sameAsSent = sent?.value === value ? sent : undefined;
-    const known = cached?.modRevision === modRevision ? cached : sameAsSent;
+    const known = cached?.modRevision === modRevision ? cached : undefined;
     return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
   }
 

@@ -78,18 +78,18 @@ export class TokenSwapper {
       ...next,
       writes: [...others, write].slice(-WRITERS_MAX),
     };
-    const { txn, bytes, weight, claim, hash } = this.#prepare(swap, record);
+    const { txn, value, weight, claim, hash } = this.#prepare(swap, record);
     const { result, wasRepeated } = await (hash === undefined
       ? this.#send(swap, txn, weight)
       : this.#sendWithHash(swap, txn, weight, hash));
     const { succeeded, revision, ranges } = result;
-    const current = succeeded
-      ? { revision, modRevision: revision, record, bytes }
-      : this.#reader.decode(token, ranges[0]?.pairs[0], revision);
-    // The watch has usually cached this version already. New tokens are not cached, so that a flood of them does not
-    // evict the clusters in use.
+    // New tokens are not cached, so that a flood of them does not evict the clusters in use.
+    if (succeeded && base.record === undefined) return undefined;
+    const pair = succeeded ? { modRevision: revision, value } : ranges[0]?.pairs[0];
+    const current = this.#reader.decode(token, pair, revision);
+    // The watch has usually cached this version already.
     if (base.record !== undefined) this.#reader.remember(token, current);
-    if (current.record?.writes.includes(write) === true) return undefined;
+    if (succeeded || current.record?.writes.includes(write) === true) return undefined;
     if (wasRepeated && !wasNeverApplied(base, current)) throw this.createUncertainError();
     if (result.error !== undefined) throw result.error;
     if (current.modRevision === base.modRevision) {
@@ -111,16 +111,13 @@ export class TokenSwapper {
   #prepare(
     { token, base, guards }: Swap,
     record: TokenRecord,
-  ): { txn: Txn; bytes: number; weight: number; claim: string | undefined; hash: string | undefined } {
+  ): { txn: Txn; value: string; weight: number; claim: string | undefined; hash: string | undefined } {
     const { layout } = this.#link;
     const before = getRecordCluster(base.record);
     const after = getRecordCluster(record);
     const success = layout.buildOperations(token, base.record, record);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);
-    // Do not keep the record of a new token. Its strings may be slices of a large request, which the cache would keep
-    // alive.
-    if (base.record !== undefined) this.#reader.noteSentValue(token, value, record);
     const movesDomain = before?.domain !== after?.domain;
     const claim = movesDomain ? after?.domain : undefined;
     const compare = [{ key: layout.tokenKey(token), modRevision: base.modRevision }];
@@ -132,7 +129,7 @@ export class TokenSwapper {
     const weight = movesDomain ? BATCH_BYTES_MAX : valueBytes;
     return {
       txn: { compare: [...compare, ...guards], success, failure },
-      bytes: value.length,
+      value,
       weight,
       claim,
       hash,

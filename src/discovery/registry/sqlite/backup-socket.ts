@@ -15,7 +15,7 @@ import type { Logger } from "pino";
 import { LAST_BACKUP } from "#discovery/rules/activity.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
-import type { SqliteStore } from "./sqlite.ts";
+import type { SqliteRegistry } from "./sqlite-registry.ts";
 
 /** A slower backup is aborted, because the WAL grows while checkpoints are suspended. */
 const HELD_MS_MAX = 600_000;
@@ -36,7 +36,7 @@ export function getBackupSocketPath(registry: string): string {
  * backups.
  */
 export async function openBackupSocket(
-  store: Pick<SqliteStore, "holdFile" | "changeActivity">,
+  store: Pick<SqliteRegistry, "holdFile" | "changeActivity">,
   registry: string,
   logger: Logger,
 ): Promise<BackupSocket> {

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { tokenToKey } from "#discovery/rules/dns-label.ts";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
@@ -89,6 +90,7 @@ export function checkOnlyTables(db: Database.Database, path: string): void {
 
 /** Brings a file that has passed `checkRegistryFormat` to the newest format, in one transaction. */
 export function migrate(db: Database.Database, migrations: readonly Migration[] = readMigrations()): void {
+  db.function("token_to_key", tokenToKey);
   const work = db.transaction(() => {
     const current = readSchemaVersion(db);
     if (current === 0) db.pragma(`application_id = ${APPLICATION_ID}`);

@@ -9,7 +9,7 @@ import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
 import { writePrivateFile } from "#wire/pki/key-files.ts";
 import { readForeignPkiFile } from "#wire/pki/reloading.ts";
 import { checkOnlyTables, checkRegistryFormat } from "./migrations.ts";
-import { withRegistryErrors } from "./sqlite-errors.ts";
+import { withRegistryErrors } from "./sqlite-file.ts";
 
 export interface ServiceFile {
   /** Relative to the data directory. */

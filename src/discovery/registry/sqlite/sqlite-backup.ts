@@ -12,8 +12,7 @@ import { SERIAL_CYCLE } from "../journal.ts";
 import { getBackupSocketPath } from "./backup-socket.ts";
 import { checkRegistryFormat } from "./migrations.ts";
 import { packServiceFiles, type ServiceFile } from "./service-files.ts";
-import { toEnvironmentError, withRegistryErrors } from "./sqlite-errors.ts";
-import { checkIntegrity, PartialFile } from "./sqlite-file.ts";
+import { checkIntegrity, PartialFile, toEnvironmentError, withRegistryErrors } from "./sqlite-file.ts";
 
 /**
  * Added to the index of a backup, because the service keeps assigning indexes afterwards. DNS secondaries would ignore

@@ -1,26 +1,24 @@
-/** Creates, locks, configures and checks the registry's SQLite file. */
+/** Creates, locks, configures and checks the registry's SQLite file, and explains its failures. */
 
 import {
   chmodSync,
   closeSync,
   existsSync,
-  fstatSync,
-  fsyncSync,
-  ftruncateSync,
   openSync,
   realpathSync,
   renameSync,
   rmSync,
   type Stats,
   statSync,
-  writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
 import type { Logger } from "pino";
+import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkLinks } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
+import { explainSqliteError, type SqliteAdvice } from "#lib/files/sqlite-errors.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { StoreError } from "../store.ts";
 import { checkRegistryFormat, migrate } from "./migrations.ts";
@@ -32,8 +30,6 @@ const LOCK_WAIT_MS = 3000;
  * with 1,000 scattered pages, it takes 15 ms of CPU time instead of 8 (measured while deleting from 600,000 tokens).
  */
 const WAL_PAGES = 250;
-/** The preallocated WAL size. The commit that reaches WAL_PAGES may add as many pages again. */
-const WAL_BYTES_RESERVED = 2 * 1024 * 1024;
 /** The size to which the WAL is truncated after a very large transaction. */
 const WAL_BYTES_KEPT = 64 * 1024 * 1024;
 const PAGE_CACHE_KIB = 32 * 1024;
@@ -108,28 +104,8 @@ function configure(db: Database.Database): void {
 }
 
 /** While checkpoints are suspended, the WAL grows and the main file does not change. */
-export function suspendCheckpoints(db: Database.Database, isSuspended: boolean): void {
+function suspendCheckpoints(db: Database.Database, isSuspended: boolean): void {
   db.pragma(`wal_autocheckpoint = ${isSuspended ? 0 : WAL_PAGES}`);
-}
-
-/**
- * Preallocates an existing WAL. A commit that extends the file must also sync its length, which doubles the latency
- * (measured: 0.27 ms instead of 0.13 ms). Appending zeros is safe: SQLite's recovery stops at them, and we hold the
- * lock.
- */
-export function preallocateWal(path: string): void {
-  const log = openSync(path, "r+");
-  const { size } = fstatSync(log);
-  try {
-    const zeros = Buffer.alloc(Math.max(0, WAL_BYTES_RESERVED - size));
-    for (let at = 0; at < zeros.length; ) at += writeSync(log, zeros, at, undefined, size + at);
-    fsyncSync(log);
-  } catch {
-    // Ignore the error. Preallocation only affects speed, and the disk may still have room for registrations.
-    ftruncateSync(log, size);
-  } finally {
-    closeSync(log);
-  }
 }
 
 /**
@@ -200,6 +176,25 @@ export class FileGuard {
     }
   }
 
+  /**
+   * Runs a checkpoint, then leaves the main file unchanged until the returned function is called, so that another
+   * process can copy it. New writes stay in the WAL. Calls must not overlap.
+   */
+  hold(db: Database.Database): () => void {
+    const [moved] = this.write(() => db.pragma("wal_checkpoint(FULL)")) as {
+      busy: number;
+      log: number;
+      checkpointed: number;
+    }[];
+    assert(
+      moved?.busy === 0 && moved.log === moved.checkpointed,
+      () =>
+        `the WAL checkpoint is incomplete: ${JSON.stringify(moved)}; another connection may be reading the registry`,
+    );
+    suspendCheckpoints(db, true);
+    return () => suspendCheckpoints(db, false);
+  }
+
   #getInodes(registry: Stats | undefined): string {
     return `${registry?.ino} ${stat(this.#logPath)?.ino}`;
   }
@@ -247,5 +242,56 @@ export class PartialFile {
    */
   discard(): void {
     for (const end of ["", "-journal", "-wal", "-shm"]) rmSync(this.path + end, { force: true });
+  }
+}
+
+// ---- errors
+
+const ADVICE: SqliteAdvice = {
+  diskFull: { code: "disk_full", advice: "; no acknowledged data was lost" },
+  readOnly: {
+    code: "registry_read_only",
+    advice: " for the user that runs quorate, or choose another --data-dir",
+  },
+  denied: {
+    code: "registry_unwritable",
+    advice: " for the user that runs quorate, or choose another --data-dir",
+  },
+  badPath: { code: "registry_unwritable", advice: "choose another --data-dir" },
+  missing: {
+    code: "registry_unwritable",
+    detail: " and cannot be created",
+    advice: "choose another --data-dir",
+  },
+  inUse: {
+    code: "registry_in_use",
+    detail: ", probably a second quorate",
+    advice: "stop it or choose another --data-dir",
+  },
+  notDatabase: {
+    code: "registry_not_a_database",
+    advice: "move it away to start an empty registry, or restore it from a backup",
+  },
+  damaged: {
+    code: "registry_corrupt",
+    advice: "stop quorate and restore it from a backup, or recover what is left with `sqlite3 FILE .recover`",
+  },
+  io: { code: "disk_error" },
+};
+
+/** Wraps an error that the environment caused, and returns any other error unchanged. */
+export function toEnvironmentError(error: unknown, path: string): unknown {
+  const failure = explainSqliteError(error, ADVICE);
+  return failure === undefined
+    ? error
+    : new StoreError(failure.code, path, failure.problem, { advice: failure.advice, cause: error });
+}
+
+/** Runs synchronous work on the file at `path`. @throws the result of `toEnvironmentError`. */
+export function withRegistryErrors<T>(path: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw toEnvironmentError(error, path);
   }
 }

@@ -17,7 +17,8 @@ import {
   type RegistryView,
   toPublishedOrNothing,
 } from "../journal.ts";
-import type { StoreChange, StoreStats } from "../store.ts";
+import type { ClusterPage, Registry } from "../registry.ts";
+import type { StoreChange } from "../store.ts";
 
 /** Beyond this size, the oldest batches are dropped. */
 const JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
@@ -27,14 +28,9 @@ const CHANGE_BYTES_MIN = Math.ceil(JOURNAL_BYTES_MAX / JOURNAL_CHANGES_MAX);
 const BATCH_BYTES = 32;
 const PAGE_ROWS = 1000;
 
-interface CurrentState {
-  stats(): Promise<StoreStats>;
+interface CurrentState extends Pick<Registry, "stats" | "findDomainOwner"> {
   load(token: Token): StoredTokenState;
-  loadByDomain(domain: string): Promise<TokenCluster | undefined>;
-  search(
-    after: number,
-    query: object,
-  ): Promise<{ clusters: readonly TokenCluster[]; until: number | undefined }>;
+  readPage(query: { cursor: string }): Promise<ClusterPage>;
 }
 
 export class SqliteJournal {
@@ -112,7 +108,8 @@ export class SqliteJournal {
   /** Reads the clusters a page at a time, and replaces those that have changed or gone since `index`. */
   async *#readAll(index: number, onDamaged: OnDamaged): AsyncGenerator<PublishedCluster> {
     for (let after = 0; after < index; await ownLane.nextTurn()) {
-      const { clusters, until = index } = await this.#store.search(after, {});
+      const { clusters, next } = await this.#store.readPage({ cursor: String(after) });
+      const until = Number(next ?? index);
       const rows = this.#sql.firstByCluster.all(after, Math.min(until, index), index);
       for (const { published } of rows)
         if (published !== null) yield JSON.parse(published) as PublishedCluster;
@@ -137,8 +134,8 @@ export class SqliteJournal {
     return {
       find: (token) => new Promise((resolve) => resolve(find(token))),
       findByDomain: async (domain) => {
-        const current = await this.#store.loadByDomain(domain);
-        const token = this.#sql.firstByDomain.get(domain, index) ?? current?.token;
+        const current = await this.#store.findDomainOwner(domain);
+        const token = this.#sql.firstByDomain.get(domain, index) ?? current;
         const cluster = token === undefined ? undefined : find(token);
         return cluster?.domain === domain ? cluster : undefined;
       },

@@ -1,12 +1,14 @@
 /** The usage of a SQLite registry: the table `footprints`, its sums, and the free space on the disk. */
 
-import { statfsSync } from "node:fs";
+import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type Database from "better-sqlite3";
 import type { Logger } from "pino";
 import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
-import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import { type Amounts, computeFootprint } from "#discovery/rules/footprint.ts";
+import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { type Amounts, computeFootprint, type Footprint } from "#discovery/rules/footprint.ts";
+import type { StoreStats } from "../store.ts";
 import {
   type HealthCourse,
   HealthTally,
@@ -23,6 +25,8 @@ const COMMITTED_ROWS = 50_000;
 /** Returns the next few states with their creation indexes, or none at the end. */
 type ReadRows = (afterIndex: number) => ReadonlyMap<TokenCluster | Tombstone, number>;
 
+type Counts = Record<"clusters" | "complete" | "members", number>;
+
 export class SqliteUsage implements Usage {
   readonly sums = new NetworkSums();
   readonly health = new HealthTally();
@@ -30,6 +34,9 @@ export class SqliteUsage implements Usage {
   readonly #db: Database.Database;
   readonly #replace: Database.Statement;
   readonly #delete: Database.Statement;
+  readonly #counts: Counts;
+  /** Updates the sums for each change of the open transaction. */
+  #uncommitted: (() => void)[] = [];
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
@@ -38,6 +45,12 @@ export class SqliteUsage implements Usage {
     this.#replace = db.prepare("INSERT OR REPLACE INTO footprints VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
     this.#delete = db.prepare("DELETE FROM footprints WHERE network = ? AND cluster = ?");
     this.#addMissing(readRows, logger);
+    this.#counts = db
+      .prepare(
+        `SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members
+         FROM clusters WHERE gone_at IS NULL`,
+      )
+      .get() as Counts;
     const networks = db.prepare<[], Amounts & { network: string }>(
       `SELECT network, sum(base_bytes) AS baseBytes, sum(extra_bytes) AS extraBytes, sum(protected_bytes) AS protectedBytes,
          sum(permanent_tokens) AS permanentTokens FROM footprints GROUP BY network`,
@@ -56,7 +69,8 @@ export class SqliteUsage implements Usage {
       logger.info("counting the stored tokens once after the upgrade; a million take about a minute");
     const saveSome = this.#db.transaction(() => {
       for (let saved = 0; rows.size > 0 && saved < COMMITTED_ROWS; saved += rows.size) {
-        for (const [state, createdIndex] of rows) this.save(createdIndex, undefined, state);
+        for (const [state, createdIndex] of rows)
+          this.#write(createdIndex, computeFootprint(state), predictHealth(state));
         rows = readRows(Math.max(...rows.values()));
       }
     });
@@ -79,42 +93,69 @@ export class SqliteUsage implements Usage {
     return this.#space;
   }
 
-  /**
-   * Writes a row's footprint. Call this inside the transaction that changes the row.
-   * @returns a function that updates the sums. Call it after the commit.
-   */
-  save(createdIndex: number, before: StoredTokenState, after: StoredTokenState): () => void {
+  /** Returns the number of tokens and tombstones. */
+  countRows(): number {
+    return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
+  }
+
+  readStats(): StoreStats {
+    const getSize = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    return { ...this.#counts, bytes: getSize(this.#db.name) + getSize(`${this.#db.name}-wal`) };
+  }
+
+  /** Runs a transaction, and then adds the changes that it has passed to `save` to the sums. */
+  countIfCommitted<T>(transaction: () => T): T {
+    try {
+      const result = transaction();
+      for (const count of this.#uncommitted) count();
+      return result;
+    } finally {
+      this.#uncommitted = [];
+    }
+  }
+
+  /** Writes a row's footprint. Call this inside the transaction that changes the row. */
+  save(createdIndex: number, before: StoredTokenState, after: StoredTokenState): void {
     const old = before && computeFootprint(before);
     const current = after && computeFootprint(after);
-    const course = predictHealth(after);
-    // An open token's founders and their confirmations change nothing, so a bootstrap only writes here once.
-    const isUnchanged =
-      course === undefined &&
-      old?.baseBytes === current?.baseBytes &&
-      old?.extraBytes === current?.extraBytes &&
-      old?.protectedUntil === current?.protectedUntil;
     const oldCourse = predictHealth(before);
-    if (isUnchanged && oldCourse === undefined) return () => {};
+    const course = predictHealth(after);
     if (current === undefined) this.#delete.run(old?.network, createdIndex);
-    else
-      this.#replace.run(
-        current.network,
-        createdIndex,
-        current.baseBytes,
-        current.extraBytes,
-        current.protectedBytes,
-        current.permanentTokens,
-        current.protectedUntil,
-        course?.faultsUntil,
-        course?.verdict,
-        course?.verdictUntil,
-        course?.downUntil,
-      );
-    return () => {
-      if (current !== undefined) this.sums.add(current.network, current, 1);
-      if (old !== undefined) this.sums.add(old.network, old, -1);
-      this.health.add(course, 1);
-      this.health.add(oldCourse, -1);
-    };
+    else if (course !== oldCourse || !isDeepStrictEqual(old, current))
+      this.#write(createdIndex, current, course);
+    this.#uncommitted.push(() => {
+      this.#count(after, current, course, 1);
+      this.#count(before, old, oldCourse, -1);
+    });
+  }
+
+  #write(createdIndex: number, footprint: Footprint, course: HealthCourse | undefined): void {
+    this.#replace.run(
+      footprint.network,
+      createdIndex,
+      footprint.baseBytes,
+      footprint.extraBytes,
+      footprint.protectedBytes,
+      footprint.permanentTokens,
+      footprint.protectedUntil,
+      course?.faultsUntil,
+      course?.verdict,
+      course?.verdictUntil,
+      course?.downUntil,
+    );
+  }
+
+  #count(
+    state: StoredTokenState,
+    footprint: Footprint | undefined,
+    course: HealthCourse | undefined,
+    sign: 1 | -1,
+  ): void {
+    if (footprint !== undefined) this.sums.add(footprint.network, footprint, sign);
+    if (!isCluster(state)) return;
+    this.health.add(course, sign);
+    this.#counts.clusters += sign;
+    this.#counts.members += sign * state.members.length;
+    if (state.sealedIndex !== undefined) this.#counts.complete += sign;
   }
 }

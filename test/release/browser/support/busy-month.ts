@@ -1,10 +1,10 @@
 /** Stores a month of invented activity and outages in a SQLite registry, for the pages with charts. */
 import { join } from "node:path";
-import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { HOUR_MS, HOURS_MAX, type Interval, toDurationClass } from "#discovery/rules/activity.ts";
 
 export async function storeBusyMonth(dataDir: string): Promise<void> {
-  const store = await openSqliteStore(join(dataDir, "registry.db"));
+  const store = await openSqliteRegistry(join(dataDir, "registry.db"));
   const now = Date.now();
   const ago = (from: number, to: number): Interval => [now - from * HOUR_MS, now - to * HOUR_MS];
   const outages = [ago(460, 400), ago(200.1, 200), ago(11, 7.8), ago(3.05, 3)];

@@ -1,7 +1,6 @@
 /** The contract of `Registry`, which runs once for each store. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
-import { tokenToKey } from "#discovery/registry/token-key.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   createCluster,
@@ -12,6 +11,7 @@ import {
   rejectMissingToken,
   toDeletionTombstone,
 } from "#discovery/rules/cluster-rules.ts";
+import { tokenToKey } from "#discovery/rules/dns-label.ts";
 import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
 import { silentLogger } from "#lib/log/logger.ts";

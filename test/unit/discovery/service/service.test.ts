@@ -5,8 +5,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClusterChange } from "#discovery/registry/change-listeners.ts";
-import { tokenToKey } from "#discovery/registry/token-key.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { tokenToKey } from "#discovery/rules/dns-label.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
@@ -138,25 +138,28 @@ describe("batching", () => {
     expect((await create(discovery)).token).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test("queues requests during a commit for the next, so commits never overlap", async ({ skip }) => {
+  test("commits a lone client's changes in the next turn, without a pause", async ({ skip }) => {
+    skip(STORE !== "sqlite", SQLITE_BATCHES);
+    const { discovery } = await setUp();
+    const now = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    for (let n = 0; n < 5; n++) expect(await isSettledNow(create(discovery))).toBe(true);
+  });
+
+  test("lets the requests of several turns share a commit while several clients are writing", async ({
+    skip,
+  }) => {
     skip(STORE !== "sqlite", SQLITE_BATCHES);
     const { discovery, store } = await setUp();
-    store.holding = true;
-    const first = create(discovery);
-    await store.waitForBatch(1);
-    const later = [create(discovery), create(discovery)];
-    expect(await isSettledNow(Promise.race(later))).toBe(false);
-    expect(store.batches).toHaveLength(1);
-    store.release();
-    await first;
-    await store.waitForBatch(2);
-    store.release();
-    await Promise.all(later);
-    expect(store.batches.map(({ changes, index }) => [changes.length, index])).toEqual([
-      [1, 2],
-      [2, 4],
-    ]);
-    expect(store.mostOpen).toBe(1);
+    const now = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    const requests: Promise<unknown>[] = [];
+    for (let turn = 0; turn < 50; turn++) {
+      requests.push(create(discovery), create(discovery));
+      await nextTurn();
+    }
+    await Promise.all(requests);
+    expect(store.batches.length).toBeLessThan(50);
   });
 
   test("commits nothing for a rejected request", async () => {

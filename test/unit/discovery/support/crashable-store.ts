@@ -5,10 +5,8 @@ import type { CopySource, CopyTarget } from "#discovery/registry/copy/copy-regis
 import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/copy/etcd-copy.ts";
 import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
-import { LocalRegistry } from "#discovery/registry/local-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
-import { silentLogger } from "#lib/log/logger.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { LAYOUT } from "#test/sim/registry/deployment.ts";
 import { Machine } from "#test/sim/registry/machine.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
@@ -30,8 +28,7 @@ export interface CrashableStore<Location> {
 export const SQLITE: CrashableStore<string> = {
   create: createTemporaryFolder,
   storage: createFolderStorage,
-  open: async (folder) =>
-    new LocalRegistry(await openSqliteStore(join(folder, REGISTRY_FILE), silentLogger, 1), silentLogger),
+  open: (folder) => openSqliteRegistry(join(folder, REGISTRY_FILE)),
   openSource: (folder) => openSqliteSource(join(folder, REGISTRY_FILE)),
   openTarget: (folder) => SqliteTarget.open(join(folder, REGISTRY_FILE), "registry", 1),
 };

@@ -3,7 +3,7 @@
 import type { Logger } from "pino";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
-import { tokenToKey } from "#discovery/registry/token-key.ts";
+import { tokenToKey } from "#discovery/rules/dns-label.ts";
 import { type Intercept, openTestRegistry } from "#test/support/test-store.ts";
 
 export class HeldStore {
@@ -16,9 +16,6 @@ export class HeldStore {
   failure: Error | undefined;
   /** The token of each read so far. */
   readonly loads: string[] = [];
-  /** The number of commits in progress, and the highest number so far. */
-  open = 0;
-  mostOpen = 0;
   #gates: (() => void)[] = [];
 
   /** Opens the store under test. */
@@ -27,7 +24,14 @@ export class HeldStore {
       sqlite: (store) => {
         const commit = store.commit.bind(store);
         const load = store.load.bind(store);
-        store.commit = (changes, index) => this.#commit(changes, index, () => commit(changes, index));
+        const flush = store.flush.bind(store);
+        // SQLite commits synchronously, so a batch is held before its commit begins, and can still grow.
+        store.flush = () => void this.#hold([]).then(flush);
+        store.commit = (changes, index) => {
+          this.batches[this.batches.length - 1] = { changes, index };
+          if (this.failure !== undefined) throw this.failure;
+          commit(changes, index);
+        };
         store.load = (token) => {
           this.loads.push(tokenToKey(token));
           return load(token);
@@ -47,9 +51,7 @@ export class HeldStore {
             ),
           );
           const swaps = txn.success.filter(({ type }) => type === "txn");
-          return swaps.length === 0
-            ? send(txn, timeoutMs)
-            : this.#commit(swaps, undefined, () => send(txn, timeoutMs));
+          return swaps.length === 0 ? send(txn, timeoutMs) : this.#commit(swaps, () => send(txn, timeoutMs));
         };
       },
     };
@@ -71,24 +73,18 @@ export class HeldStore {
       });
   }
 
-  async #commit<T>(
-    changes: readonly unknown[],
-    index: number | undefined,
-    commit: () => Promise<T>,
-  ): Promise<T> {
-    this.batches.push({ changes, index });
+  async #hold(changes: readonly unknown[]): Promise<void> {
+    this.batches.push({ changes, index: undefined });
     for (const arrival of this.#arrivals.splice(0)) arrival();
-    this.open++;
-    this.mostOpen = Math.max(this.mostOpen, this.open);
-    try {
-      if (this.holding)
-        await new Promise<void>((resolve) => {
-          this.#gates.push(resolve);
-        });
-      if (this.failure !== undefined) throw this.failure;
-      return await commit();
-    } finally {
-      this.open--;
-    }
+    if (this.holding)
+      await new Promise<void>((resolve) => {
+        this.#gates.push(resolve);
+      });
+  }
+
+  async #commit<T>(changes: readonly unknown[], commit: () => Promise<T>): Promise<T> {
+    await this.#hold(changes);
+    if (this.failure !== undefined) throw this.failure;
+    return commit();
   }
 }

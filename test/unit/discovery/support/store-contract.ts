@@ -1,6 +1,6 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { StoreChange } from "#discovery/registry/store.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
@@ -31,14 +31,14 @@ import { announcement, descriptor, registration, report } from "./signed-message
 
 /** A location for a registry, which is empty at first. */
 export interface StoreLocation {
-  readonly open: () => Promise<SqliteStore>;
+  readonly open: () => Promise<SqliteRegistry>;
   readonly destroy: () => Promise<void>;
 }
 
 export function describeStoreContract(name: string, createLocation: () => Promise<StoreLocation>): void {
   describe(`the ${name} store`, () => {
     let place: StoreLocation;
-    let store: SqliteStore;
+    let store: SqliteRegistry;
 
     beforeEach(async () => {
       place = await createLocation();
@@ -70,16 +70,16 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       createCluster(rules(), token(n), { size: 3 }, { now, nextIndex: createdIndex });
     const listAll = async (): Promise<TokenCluster[]> => {
       const all: TokenCluster[] = [];
-      for (let after: number | undefined = 0; after !== undefined; ) {
-        const { clusters, until } = await store.search(after, {});
+      for (let cursor: string | undefined = "0"; cursor !== undefined; ) {
+        const { clusters, next } = await store.readPage({ cursor });
         all.push(...clusters);
-        after = until;
+        cursor = next;
       }
       return all;
     };
 
     test("starts with the last index 1, so that members get 2 or more", async () => {
-      expect(store.lastIndex).toBe(1);
+      expect(store.index).toBe(1);
       expect(store.load(token(1))).toBeUndefined();
       expect(await listAll()).toEqual([]);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
@@ -91,16 +91,16 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       const { cluster: two } = removeMember(confirmed, getNodeId(2), { now: NOW, nextIndex: 5 });
       const cluster = withRegistrations(two, request(3), request(4), request(5));
       expect(cluster).toMatchObject({ sealedIndex: 7, removed: [{ removedIndex: 5 }] });
-      await store.commit([save(cluster)], 8);
+      store.commit([save(cluster)], 8);
       expect(store.load(cluster.token)).toEqual(cluster);
       await restart();
       expect(store.load(cluster.token)).toEqual(cluster);
-      expect(store.lastIndex).toBe(8);
+      expect(store.index).toBe(8);
     });
 
     test("keeps a member's protocol and connection", async () => {
       const empty = newCluster(2);
-      await store.commit([save(empty)], 2);
+      store.commit([save(empty)], 2);
       const v3 = (n: number): RegisterRequest =>
         request(n, {
           protocol: "v3",
@@ -110,7 +110,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         });
       const complete = withRegistrations(empty, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
-      await store.commit([{ token: complete.token, before: empty, after: complete }], 4);
+      store.commit([{ token: complete.token, before: empty, after: complete }], 4);
       expect(store.load(empty.token)).toEqual(complete);
       await restart();
       expect(store.load(empty.token)).toEqual(complete);
@@ -118,7 +118,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
 
     test("keeps each edit of a DNS token after a restart", async () => {
       let before = newCluster(2, { members: listMembers(1, 2) });
-      await store.commit([save(before)], 4);
+      store.commit([save(before)], 4);
       const edits = [
         { name: "m3", peerUrl: getNodeUrl(3) },
         { name: "m1", peerUrl: getNodeUrl(4) },
@@ -129,7 +129,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       for (const [at, edit] of edits.entries()) {
         const nextIndex = 5 + at;
         const { cluster } = editMemberList(rules(), before, edit, { now: NOW, nextIndex });
-        await store.commit([save(cluster, before)], nextIndex);
+        store.commit([save(cluster, before)], nextIndex);
         expect(await store.stats()).toMatchObject({ clusters: 1, members: cluster.size });
         await restart();
         expect(store.load(cluster.token)).toEqual(cluster);
@@ -148,10 +148,10 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         (cluster) => withRegistrations(cluster, request(9)),
       ];
       let cluster = newCluster(3);
-      await store.commit([save(cluster)], 2);
+      store.commit([save(cluster)], 2);
       for (const [at, step] of steps.entries()) {
         const after = step(cluster);
-        await store.commit([save(after, cluster)], 10 + at);
+        store.commit([save(after, cluster)], 10 + at);
         cluster = after;
         expect(store.load(cluster.token)).toEqual(cluster);
       }
@@ -175,7 +175,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         const signed = { ...verifyMessage(key.token, key.sign(message)), ...caller, creator: () => caller };
         const moment = { now: NOW, systemNow: NOW, nextIndex: 2 + at };
         const after = acceptMessage(rules(), cluster, signed, moment).state as TokenCluster;
-        await store.commit([save(after, cluster)], 2 + at);
+        store.commit([save(after, cluster)], 2 + at);
         await restart();
         expect(store.load(after.token)).toEqual(after);
         cluster = after;
@@ -188,7 +188,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       const two = withRegistrations(newCluster(3), request(1));
       const three = undefined;
       const last = withRegistrations(two, request(2));
-      await store.commit([save(one, three), save(two, one), save(last, two)], 4);
+      store.commit([save(one, three), save(two, one), save(last, two)], 4);
       expect(store.load(one.token)).toEqual(last);
     });
 
@@ -197,28 +197,28 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       const b = make(2, 2);
       // Two clusters with the same index make the commit fail. The rules never produce that, but the store must roll
       // back both.
-      await expect(store.commit([save(a), save(b)], 2)).rejects.toBeInstanceOf(Error);
+      expect(() => store.commit([save(a), save(b)], 2)).toThrow("the store rejected a change");
       expect(store.load(a.token)).toBeUndefined();
-      expect(store.lastIndex).toBe(1);
+      expect(store.index).toBe(1);
       expect(await store.stats()).toMatchObject({ clusters: 0 });
-      await store.commit([save(a)], 2);
+      store.commit([save(a)], 2);
       expect(store.load(a.token)).toEqual(a);
     });
 
     test("keeps its last index even when all tokens are gone", async () => {
       const cluster = make(1, 2);
-      await store.commit([save(cluster)], 2);
-      await store.commit([deletion(cluster, NOW)], 3);
+      store.commit([save(cluster)], 2);
+      store.commit([deletion(cluster, NOW)], 3);
       await store.forget(NOW + HOUR_MS, 10);
       await restart();
-      expect(store.lastIndex).toBe(3);
+      expect(store.index).toBe(3);
       expect(await listAll()).toEqual([]);
     });
 
     test("keeps a deleted cluster's tombstone until it is due for removal", async () => {
       const cluster = withRegistrations(newCluster(3), request(1));
-      await store.commit([save(cluster)], 3);
-      await store.commit([deletion(cluster, NOW + 5)], 4);
+      store.commit([save(cluster)], 3);
+      store.commit([deletion(cluster, NOW + 5)], 4);
       const tombstone = { token: cluster.token, reason: "deleted", at: NOW + 5, forgetAt: NOW + 5 + HOUR_MS };
       expect(store.load(cluster.token)).toEqual(tombstone);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
@@ -235,8 +235,8 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       const chosen = "discovery/a" as Token;
       const custom = (createdIndex: number): TokenCluster =>
         createCustomCluster(rules(), chosen, 3, undefined, { now: NOW, nextIndex: createdIndex });
-      await store.commit([save(custom(2))], 2);
-      await store.commit([deletion(custom(2), NOW), save(custom(4))], 4);
+      store.commit([save(custom(2))], 2);
+      store.commit([deletion(custom(2), NOW), save(custom(4))], 4);
       expect(store.load(chosen)).toEqual(custom(4));
       expect(await store.forget(NOW + HOUR_MS, 10)).toBeLessThanOrEqual(1);
       expect(store.load(chosen)).toEqual(custom(4));
@@ -253,7 +253,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         make(4, 5, NOW + 40),
       ];
       const forEver: TokenCluster = { ...make(5, 6), domain: "example.com", expiresAt: undefined };
-      await store.commit(
+      store.commit(
         [...clusters, forEver].map((cluster) => save(cluster)),
         6,
       );
@@ -262,17 +262,17 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect(await at(NOW + HOUR_MS + 9, 10)).toEqual([]);
       expect(await at(NOW + HOUR_MS + 30, 10)).toEqual([token(2), token(3), token(1)]);
       expect(await at(NOW + 9 * HOUR_MS, 2)).toEqual([token(2), token(3)]);
-      await store.commit([deletion(clusters[1] ?? forEver, NOW + HOUR_MS + 10)], 6);
+      store.commit([deletion(clusters[1] ?? forEver, NOW + HOUR_MS + 10)], 6);
       expect(await at(NOW + HOUR_MS + 30, 10)).toEqual([token(3), token(1)]);
     });
 
     test("removes at most the requested number of tombstones at once", async () => {
       const clusters = [1, 2, 3].map((n) => make(n, n + 1));
-      await store.commit(
+      store.commit(
         clusters.map((cluster) => save(cluster)),
         4,
       );
-      await store.commit(
+      store.commit(
         clusters.map((cluster) => deletion(cluster, NOW)),
         4,
       );
@@ -283,11 +283,11 @@ export function describeStoreContract(name: string, createLocation: () => Promis
 
     test("pages through all clusters in creation order, without tombstones", async () => {
       const clusters = [5, 4, 3, 2, 1].map((n, at) => make(n, at + 2));
-      await store.commit(
+      store.commit(
         clusters.map((cluster) => save(cluster)),
         6,
       );
-      await store.commit([deletion(clusters[2] ?? newCluster(3), NOW)], 7);
+      store.commit([deletion(clusters[2] ?? newCluster(3), NOW)], 7);
       expect((await listAll()).map(({ createdIndex }) => createdIndex)).toEqual([2, 3, 5, 6]);
     });
 
@@ -297,9 +297,9 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         ...clusters.map((each) => save(each)),
         ...clusters.slice(0, -1).map((each) => deletion(each, NOW)),
       ];
-      await store.commit(changes, 1000);
-      expect(await store.search(0, { limit: 1 })).toEqual({ clusters: [], until: 201 });
-      expect(await store.search(0, {})).toEqual({ clusters: [], until: 51 });
+      store.commit(changes, 1000);
+      expect(await store.readPage({ limit: 1 })).toEqual({ clusters: [], next: "201" });
+      expect(await store.readPage({})).toEqual({ clusters: [], next: "51" });
       expect(await listAll()).toEqual(clusters.slice(-1));
     });
 
@@ -316,7 +316,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         const createdIndex = full.createdIndex + shift;
         return { ...full, token: token(n), createdIndex, members, sealedIndex: members[0]?.createdIndex };
       });
-      await store.commit(
+      store.commit(
         clusters.map((cluster) => save(cluster)),
         9000,
       );
@@ -332,10 +332,10 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       });
       const upper = own(1, "example.com");
       const lower = own(2, "a.b.example.com");
-      await store.commit([save(upper), save(lower)], 3);
-      expect(await store.loadByDomain("example.com")).toEqual(upper);
-      expect(await store.loadByDomain("a.b.example.com")).toEqual(lower);
-      expect(await store.loadByDomain("b.example.com")).toBeUndefined();
+      store.commit([save(upper), save(lower)], 3);
+      expect(await store.findDomainOwner("example.com")).toBe(upper.token);
+      expect(await store.findDomainOwner("a.b.example.com")).toBe(lower.token);
+      expect(await store.findDomainOwner("b.example.com")).toBeUndefined();
       const below = (domain: string): Promise<boolean> => store.hasDomainBelow(domain);
       expect(await below("b.example.com")).toBe(true);
       expect(await below("example.com")).toBe(true);
@@ -343,18 +343,18 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect(await below("a.b.example.com")).toBe(false);
       expect(await below("xample.com")).toBe(false);
       expect(await below("example")).toBe(false);
-      await store.commit([deletion(lower, NOW)], 4);
-      expect(await store.loadByDomain("a.b.example.com")).toBeUndefined();
+      store.commit([deletion(lower, NOW)], 4);
+      expect(await store.findDomainOwner("a.b.example.com")).toBeUndefined();
       expect(await below("example.com")).toBe(false);
       await restart();
-      expect(await store.loadByDomain("example.com")).toEqual(upper);
+      expect(await store.findDomainOwner("example.com")).toBe(upper.token);
     });
 
     test("changes nothing visible in checkWritable", async () => {
       const cluster = make(1, 2);
-      await store.commit([save(cluster)], 2);
+      store.commit([save(cluster)], 2);
       await store.checkWritable();
-      expect(store.lastIndex).toBe(2);
+      expect(store.index).toBe(2);
       expect(await listAll()).toEqual([cluster]);
       expect(await store.stats()).toMatchObject({ clusters: 1, members: 0 });
     });
@@ -362,7 +362,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
     test("preserves unusual characters in names and values", async () => {
       const value = "ä'\"\\ 🚀;--=http://10.0.0.1:2380";
       const cluster = withRegistrations(newCluster(3), request(1, { value }));
-      await store.commit([save(cluster)], 3);
+      store.commit([save(cluster)], 3);
       await restart();
       expect(store.load(cluster.token)).toEqual(cluster);
     });

@@ -5,11 +5,13 @@ import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
 import { packServiceFiles, unpackServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
-import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { DUMPED_TOKEN, writeDumpedRegistry } from "#test/unit/discovery/support/dumped-registry.ts";
+import { getTokenLabel } from "#test/unit/discovery/support/token-label.ts";
 
 function createRegistry(changes = ""): string {
   const path = join(createTemporaryFolder(), "registry.db");
@@ -25,8 +27,8 @@ function openDatabase(path: string): Database.Database {
   return db;
 }
 
-async function openStore(path: string): Promise<SqliteStore> {
-  const store = await openSqliteStore(path);
+async function openStore(path: string): Promise<SqliteRegistry> {
+  const store = await openSqliteRegistry(path);
   onTestFinished(() => store.close());
   return store;
 }
@@ -53,7 +55,7 @@ describe("a registry of version 0.5", () => {
 
   test("opens with every kind of token", async () => {
     const store = await openStore(createRegistry());
-    expect([...store.readStates()]).toMatchObject([
+    expect((await store.scan(undefined)).states).toMatchObject([
       {
         token: DUMPED_TOKEN,
         label: "blue",
@@ -66,6 +68,26 @@ describe("a registry of version 0.5", () => {
       { kind: "custom", token: "discovery/my-cluster" },
       { kind: "signed" },
     ]);
+  });
+
+  test("finds every token by its name and its DNS label, including those that it had not indexed yet", async () => {
+    const store = await openStore(createRegistry());
+    const { states } = await store.scan(undefined);
+    expect(states.map(({ token }) => store.load(token))).toEqual(states);
+    expect(await store.findTokenByLabel(getTokenLabel(DUMPED_TOKEN))).toBe(DUMPED_TOKEN);
+  });
+
+  test("loses only the old tombstone of a token that was created again", async () => {
+    const store = await openStore(
+      createRegistry(
+        "UPDATE clusters SET token = 'discovery/my-cluster', kind = 'custom' WHERE gone_at NOTNULL",
+      ),
+    );
+    const { states } = await store.scan(undefined);
+    expect(states).toMatchObject([2, 6, 10, 11].map((createdIndex) => ({ createdIndex })));
+    expect(store.usage.sums.total.baseBytes).toBe(
+      states.reduce((sum, state) => sum + computeFootprint(state).baseBytes, 0),
+    );
   });
 
   test("opens once its tokens of version 0.2 are deleted", async () => {
@@ -89,7 +111,7 @@ test.for([
   const before = readFileSync(path);
   const message = `registry ${path}: ${problem}`;
   expect(() => unpackServiceFiles(path)).toThrow(message);
-  await expect(openSqliteStore(path)).rejects.toThrow(message);
+  await expect(openSqliteRegistry(path)).rejects.toThrow(message);
   await expect(backUpSqlite(path, `${path}.backup`)).rejects.toThrow(message);
   expect(readFileSync(path).equals(before)).toBe(true);
   expect(readdirSync(dirname(path))).toEqual(["registry.db"]);

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { getBackupSocketPath, openBackupSocket } from "#discovery/registry/sqlite/backup-socket.ts";
-import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster } from "#test/unit/discovery/support/make.ts";
 import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-folder.ts";
@@ -15,16 +15,16 @@ import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-fo
 interface Fixture {
   readonly registry: string;
   readonly target: string;
-  readonly store: SqliteStore;
+  readonly store: SqliteRegistry;
 }
 
 async function setUp(): Promise<Fixture> {
   const folder = createTemporaryFolder();
   const registry = join(folder, "registry.db");
-  const store = await openSqliteStore(registry);
+  const store = await openSqliteRegistry(registry);
   onTestFinished(() => store.close().catch(() => {}));
   const after = newCluster(3);
-  await store.commit([{ token: after.token, before: undefined, after }], after.createdIndex);
+  store.commit([{ token: after.token, before: undefined, after }], after.createdIndex);
   return { registry, target: join(folder, "copy.db"), store };
 }
 
@@ -56,7 +56,7 @@ test("a running service's registry is backed up through its socket, and stays wr
   expect(copy.pragma("journal_mode", { simple: true })).toBe("delete");
   copy.close();
 
-  const restored = await openSqliteStore(target);
+  const restored = await openSqliteRegistry(target);
   expect(restored.load(newCluster(3).token)).toEqual(newCluster(3));
   await restored.close();
   await listener.close();
@@ -96,12 +96,12 @@ test("a backup onto the registry itself is rejected", async () => {
 
 test("a restored backup skips a billion indexes, so that it reuses none", async () => {
   const { registry, target, store } = await setUp();
-  const copiedAt = store.lastIndex;
+  const copiedAt = store.index;
   await store.close();
   await backUpSqlite(registry, target);
-  const restored = await openSqliteStore(target);
+  const restored = await openSqliteRegistry(target);
   onTestFinished(() => restored.close());
-  const leap = restored.lastIndex - copiedAt;
+  const leap = restored.index - copiedAt;
   expect(leap).toBe(1_000_000_000);
   // Secondaries only treat a serial as newer if it is less than 2^31 ahead (RFC 1982 §3.2).
   expect(leap).toBeLessThan(2 ** 31);

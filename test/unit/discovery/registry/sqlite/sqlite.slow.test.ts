@@ -14,8 +14,8 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { migrate, readMigrations } from "#discovery/registry/sqlite/migrations.ts";
-import { openSqliteStore, type SqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
 import { openRegistryFile } from "#discovery/registry/sqlite/sqlite-file.ts";
+import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster, request, withRegistrations } from "#test/unit/discovery/support/make.ts";
@@ -33,8 +33,8 @@ async function catchEnvironmentError(work: Promise<unknown>): Promise<Environmen
 }
 
 /** Opens a store, which is closed when the test ends. */
-async function openStore(path: string): Promise<SqliteStore> {
-  const store = await openSqliteStore(path);
+async function openStore(path: string): Promise<SqliteRegistry> {
+  const store = await openSqliteRegistry(path);
   onTestFinished(async () => {
     // The test may have closed it already.
     await store.close().catch(() => {});
@@ -46,17 +46,17 @@ describe("the registry file", () => {
   test("is created with its folder, both accessible only to the owner", async () => {
     const path = join(createTemporaryFolder(), "deep/er/registry.db");
     const store = await openStore(path);
-    await store.commit([save(newCluster(3))], 2);
+    store.commit([save(newCluster(3))], 2);
     for (const file of [path, `${path}-wal`]) expect(statSync(file).mode & 0o777).toBe(0o600);
     expect(statSync(join(path, "..")).mode & 0o777).toBe(0o700);
   });
 
   test("is set to mode 0600 if others could read it, and the log says so", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
-    await (await openSqliteStore(path)).close();
+    await (await openSqliteRegistry(path)).close();
     chmodSync(path, 0o644);
     const lines: string[] = [];
-    const store = await openSqliteStore(
+    const store = await openSqliteRegistry(
       path,
       createLogger("info", (line) => lines.push(line)),
     );
@@ -69,7 +69,7 @@ describe("the registry file", () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const store = await openStore(path);
     const cluster = newCluster(3);
-    await store.commit([save(cluster)], 2);
+    store.commit([save(cluster)], 2);
     await store.close();
     expect(existsSync(`${path}-wal`)).toBe(false);
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
@@ -93,8 +93,8 @@ describe("the registry file", () => {
     const path = join(createTemporaryFolder(), "registry.db");
     await openStore(path);
     const script = `
-      const { openSqliteStore } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../../src/discovery/registry/sqlite/sqlite.ts"))});
-      await openSqliteStore(${JSON.stringify(path)}).catch((error) => console.log(error.code, error.message));`;
+      const { openSqliteRegistry } = await import(${JSON.stringify(join(import.meta.dirname, "../../../../../src/discovery/registry/sqlite/sqlite-registry.ts"))});
+      await openSqliteRegistry(${JSON.stringify(path)}).catch((error) => console.log(error.code, error.message));`;
     const second = spawnSync(process.execPath, ["--input-type=module", "-e", script], { encoding: "utf8" });
     expect(second.stdout).toContain("registry_in_use");
     expect(second.stdout).toContain("another process is using it");
@@ -108,7 +108,7 @@ describe("the registry file", () => {
       const changes = Array.from({ length: 500 }, (_change, at) =>
         save(newNumberedCluster(batch * 500 + at + 1)),
       );
-      await store.commit(changes, (batch + 1) * 500 + 1);
+      store.commit(changes, (batch + 1) * 500 + 1);
       largest = Math.max(largest, statSync(`${path}-wal`).size);
     }
     expect(largest).toBeLessThan(20 * 1024 * 1024);
@@ -146,7 +146,7 @@ describe("opening the registry fails", () => {
   ])("on %s with %s", async (_what, code, make) => {
     const path = join(createTemporaryFolder(), "registry.db");
     make(path);
-    const error = await catchEnvironmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.code).toBe(code);
     expect(error.message).toContain(`registry ${path}: `);
   });
@@ -158,7 +158,7 @@ describe("opening the registry fails", () => {
     db.close();
     chmodSync(path, 0o644);
     const before = readFileSync(path);
-    await catchEnvironmentError(openSqliteStore(path));
+    await catchEnvironmentError(openSqliteRegistry(path));
     expect(readFileSync(path)).toEqual(before);
     expect(statSync(path).mode & 0o777).toBe(0o644);
     expect(existsSync(`${path}-wal`)).toBe(false);
@@ -166,14 +166,14 @@ describe("opening the registry fails", () => {
 
   // Node's own recursive mkdir never returns there.
   test.runIf(existsSync("/proc/self"))("below /proc, where no folder can be created", async () => {
-    const error = await catchEnvironmentError(openSqliteStore("/proc/quorate/data/registry.db"));
+    const error = await catchEnvironmentError(openSqliteRegistry("/proc/quorate/data/registry.db"));
     expect(error.code).toBe("registry_unwritable");
   });
 
   test("on a path below a regular file", async () => {
     const folder = createTemporaryFolder();
     writeFileSync(join(folder, "file"), "");
-    const error = await catchEnvironmentError(openSqliteStore(join(folder, "file", "registry.db")));
+    const error = await catchEnvironmentError(openSqliteRegistry(join(folder, "file", "registry.db")));
     expect(error.code).toBe("registry_unwritable");
   });
 
@@ -184,7 +184,7 @@ describe("opening the registry fails", () => {
     db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
-    const error = await catchEnvironmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.message).toContain(
       `format 999, but this version supports formats up to ${readMigrations().at(-1)?.version}`,
     );
@@ -194,7 +194,7 @@ describe("opening the registry fails", () => {
   test("on damaged pages", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const store = await openStore(path);
-    await store.commit(
+    store.commit(
       Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
       501,
     );
@@ -202,7 +202,7 @@ describe("opening the registry fails", () => {
     const bytes = readFileSync(path);
     bytes.fill(0xa5, 4096 * 3);
     writeFileSync(path, bytes);
-    const error = await catchEnvironmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.code).toBe("registry_corrupt");
     expect(error.message).toContain("restore it from a backup");
     expect(error.message).not.toContain("\n");
@@ -211,24 +211,24 @@ describe("opening the registry fails", () => {
   test("on a truncated file", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const store = await openStore(path);
-    await store.commit(
+    store.commit(
       Array.from({ length: 500 }, (_change, at) => save(newNumberedCluster(at + 1))),
       501,
     );
     await store.close();
     truncateSync(path, 4096 * 4);
-    expect((await catchEnvironmentError(openSqliteStore(path))).code).toBe("registry_corrupt");
+    expect((await catchEnvironmentError(openSqliteRegistry(path))).code).toBe("registry_corrupt");
   });
 
   test("if its last index is lower than an event that it contains", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const store = await openStore(path);
-    await store.commit([save(newNumberedCluster(9))], 10);
+    store.commit([save(newNumberedCluster(9))], 10);
     await store.close();
     const db = new Database(path);
     db.exec("UPDATE registry SET last_index = 4");
     db.close();
-    const error = await catchEnvironmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.code).toBe("registry_corrupt");
     expect(error.message).toContain("its last index is 4, but it contains event 10");
   });
@@ -248,7 +248,7 @@ describe("the SQLite store", () => {
     const fill = async (): Promise<void> => {
       for (;;) {
         const changes = Array.from({ length: 100 }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
-        await store.commit(changes, kept + 101);
+        store.commit(changes, kept + 101);
         kept += 100;
       }
     };
@@ -257,16 +257,16 @@ describe("the SQLite store", () => {
     expect(full.message).toContain("the disk is full");
     expect(kept).toBeGreaterThan(100);
     expect((await catchEnvironmentError(store.checkWritable())).code).toBe("disk_full");
-    expect(store.lastIndex).toBe(kept + 1);
+    expect(store.index).toBe(kept + 1);
     expect(store.load(newNumberedCluster(kept).token)).toEqual(newNumberedCluster(kept));
     expect(store.load(newNumberedCluster(kept + 1).token)).toBeUndefined();
 
     expect(spawnSync("mount", ["-o", "remount,size=30m", mount]).status).toBe(0);
     await store.checkWritable();
-    await store.commit([save(newNumberedCluster(kept + 1))], kept + 2);
+    store.commit([save(newNumberedCluster(kept + 1))], kept + 2);
     await store.close();
     const again = await openStore(path);
-    expect(again.lastIndex).toBe(kept + 2);
+    expect(again.index).toBe(kept + 2);
     expect(await again.stats()).toMatchObject({ clusters: kept + 1 });
   });
 
@@ -280,11 +280,11 @@ describe("the SQLite store", () => {
     const path = join(mount, "registry.db");
     const store = await openStore(path);
     const cluster = withRegistrations(newCluster(3), request(1));
-    await store.commit([save(cluster)], 3);
+    store.commit([save(cluster)], 3);
     await store.close();
     rmSync(`${path}-wal`, { force: true });
     expect(spawnSync("mount", ["-o", "remount,ro", mount]).status).toBe(0);
-    const error = await catchEnvironmentError(openSqliteStore(path));
+    const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.code).toBe("registry_read_only");
     expect(spawnSync("mount", ["-o", "remount,rw", mount]).status).toBe(0);
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);

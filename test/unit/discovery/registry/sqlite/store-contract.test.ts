@@ -2,13 +2,13 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openSqliteStore } from "#discovery/registry/sqlite/sqlite.ts";
+import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { describeStoreContract } from "#test/unit/discovery/support/store-contract.ts";
 
 describeStoreContract("sqlite", async () => {
   const folder = await mkdtemp(join(tmpdir(), "quorate-test-"));
   return {
-    open: () => openSqliteStore(join(folder, "registry.db")),
+    open: () => openSqliteRegistry(join(folder, "registry.db")),
     destroy: () => rm(folder, { recursive: true, force: true }),
   };
 });

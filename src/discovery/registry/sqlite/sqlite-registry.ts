@@ -1,0 +1,457 @@
+/**
+ * The registry in one SQLite file, which one process has locked. A change is decided at once and waits for the next
+ * commit, so that many requests share one fsync. Decisions see the waiting changes, and reads only what is durable.
+ * All tokens share one sequence of indexes. `Registry` documents most methods.
+ */
+
+import { setImmediate, setTimeout } from "node:timers";
+import type Database from "better-sqlite3";
+import { LRUCache } from "lru-cache";
+import type { Logger } from "pino";
+import { planMemory } from "#discovery/config/memory-plan.ts";
+import {
+  getLastCreationIndex,
+  type Token,
+  type TokenCluster,
+  type Tombstone,
+} from "#discovery/rules/cluster.ts";
+import { isCluster, rejectTakenDomain, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
+import { estimateBytes } from "#discovery/rules/footprint.ts";
+import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
+import { rejectCursor } from "#discovery/rules/rejection.ts";
+import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { assert, must } from "#lib/assert.ts";
+import { copyStrings } from "#lib/bytes/copy-strings.ts";
+import { EnvironmentError, InvariantError } from "#lib/errors.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
+import { ChangeListeners } from "../change-listeners.ts";
+import type { RegistryVersion } from "../journal.ts";
+import type {
+  ClusterPage,
+  Decide,
+  ExpiredTokens,
+  ReadEvictable,
+  Registry,
+  StatePage,
+  TokenRead,
+  Updated,
+} from "../registry.ts";
+import { RejectedChangeError, type StoreChange, type StoreStats, toStoreChange } from "../store.ts";
+import { FileGuard, openRegistryFile, toEnvironmentError, withRegistryErrors } from "./sqlite-file.ts";
+import { SqliteJournal } from "./sqlite-journal.ts";
+import {
+  type ClusterRow,
+  loadPage,
+  loadStates,
+  prepareStatements,
+  reverseLabels,
+  type Statements,
+  saveCluster,
+  saveTombstone,
+  toTombstone,
+} from "./sqlite-rows.ts";
+import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
+import { SqliteUsage } from "./sqlite-usage.ts";
+
+/** While several clients are writing, a commit waits this long after the previous one, to collect more changes. */
+const COMMIT_PAUSE_MS = 5;
+/** A probe writes more than any registration, so the health check fails before registrations do. */
+const PROBE_BYTES = 64 * 1024;
+/** The number of rows that one step of a scan reads. */
+const SCAN_ROWS = 100;
+
+type PendingChange = StoreChange & { readonly stored: PromiseWithResolvers<void> };
+
+/**
+ * Opens or creates the registry file and migrates it to the newest schema.
+ * @throws EnvironmentError registry_in_use, registry_newer, registry_older, registry_foreign, registry_not_a_database,
+ *   registry_corrupt, registry_unfinished, registry_read_only, registry_unwritable, disk_full, disk_error.
+ */
+export async function openSqliteRegistry(
+  path: string,
+  logger: Logger = silentLogger,
+  cacheBytes = planMemory().tokenCacheBytes,
+): Promise<SqliteRegistry> {
+  const db = withRegistryErrors(path, () => openRegistryFile(path, logger));
+  try {
+    const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
+    await registry.checkWritable();
+    return registry;
+  } catch (error) {
+    db.close();
+    throw toEnvironmentError(error, path);
+  }
+}
+
+export class SqliteRegistry implements Registry {
+  readonly listeners: ChangeListeners;
+  readonly usage: SqliteUsage;
+  readonly #db: Database.Database;
+  readonly #sql: Statements;
+  readonly #search: SqliteSearch;
+  readonly #files: FileGuard;
+  readonly #logFailure: LogLine;
+  /** Durable states. Without it, every request for a large token would load all its members, and keep its own copy. */
+  readonly #cache: LRUCache<Token, TokenCluster | Tombstone>;
+  #journal: SqliteJournal | undefined;
+  #pending: PendingChange[] = [];
+  #nextCommitAt = 0;
+  #durableIndex: number;
+  /** Indexes are never reused, so a failed commit leaves a gap. */
+  #assignedIndex: number;
+
+  constructor(db: Database.Database, logger: Logger, cacheBytes: number) {
+    this.#db = db;
+    this.#sql = prepareStatements(db);
+    this.#search = prepareSearch(db);
+    this.listeners = new ChangeListeners(logger);
+    this.usage = new SqliteUsage(db, (after) => this.#loadAfter(after), logger);
+    this.#files = new FileGuard(db.name);
+    this.#logFailure = createThrottledLog((fields, msg) => logger.error(fields, msg));
+    this.#cache = new LRUCache({ maxSize: cacheBytes, sizeCalculation: (state) => estimateBytes(state) });
+    this.#durableIndex = Number(db.prepare("SELECT last_index FROM registry").pluck().get());
+    this.#assignedIndex = this.#durableIndex;
+  }
+
+  /** The index of the last durable event. It is 1 in an empty registry, because a member's index must be at least 2. */
+  get index(): number {
+    return this.#durableIndex;
+  }
+
+  get baseIndex(): number {
+    return this.#durableIndex;
+  }
+
+  // ---- writing
+
+  async insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster> {
+    const after = build(this.#assignedIndex + 1);
+    const rival = this.#checkClaims(after);
+    if (rival !== undefined) return rival.stored.promise.then(() => this.insert(build));
+    this.#enqueue({ token: after.token, before: undefined, after }, getLastCreationIndex(after));
+    await this.#pending.at(-1)?.stored.promise;
+    return after;
+  }
+
+  async update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    const pending = this.#findPending(token);
+    let state = pending?.after ?? pending?.tombstone ?? this.load(token);
+    let result: T;
+    try {
+      const decision = decide(state, this.#assignedIndex + 1);
+      const { states = [], events = 0 } = decision;
+      const rival = this.#checkClaims(states.at(-1));
+      if (rival !== undefined) return await rival.stored.promise.then(() => this.update(token, decide));
+      const lastIndex = this.#assignedIndex + events;
+      for (const next of states) {
+        this.#enqueue(toStoreChange(state, next), lastIndex);
+        state = next;
+      }
+      result = decision.result;
+    } finally {
+      // Even a rejection waits, because the change that caused it could still be lost.
+      await this.#findPending(token)?.stored.promise;
+    }
+    return { result, index: this.index };
+  }
+
+  /** One write is enough, because no other front end could receive the member's retry. */
+  register<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    return this.update(token, decide);
+  }
+
+  #findPending(token: Token): PendingChange | undefined {
+    return this.#pending.findLast((change) => change.token === token);
+  }
+
+  /**
+   * Rejects a cluster whose idempotency key or domain belongs to another stored token.
+   * @returns another token's pending change that claims one of them. Decide again once it is stored.
+   */
+  #checkClaims(state: StoredTokenState): PendingChange | undefined {
+    if (!isCluster(state)) return undefined;
+    const { token, domain, idempotencyHash: hash } = state;
+    if (domain === undefined && hash === undefined) return undefined;
+    const isOther = (owner?: { token: Token }): boolean => owner !== undefined && owner.token !== token;
+    withRegistryErrors(this.#db.name, () => {
+      if (hash && isOther(this.#sql.tokenByIdempotencyHash.get(hash))) rejectUsedKey();
+      if (domain && isOther(this.#sql.tokenByDomain.get(reverseLabels(domain)))) rejectTakenDomain(domain);
+    });
+    return this.#pending.find(
+      ({ after }) =>
+        ((hash && after?.idempotencyHash === hash) || (domain && after?.domain === domain)) && isOther(after),
+    );
+  }
+
+  #enqueue(change: StoreChange, lastIndex: number): void {
+    if (lastIndex > this.#assignedIndex) this.#assignedIndex = lastIndex;
+    // A change without an event can still alter DNS, and then needs a new serial.
+    else if (this.#journal?.isPublished(change) === true) this.#assignedIndex++;
+    const stored = Promise.withResolvers<void>();
+    // A decision with several changes only waits for the last one.
+    stored.promise.catch(() => {});
+    this.#pending.push({ stored, ...change });
+    if (this.#pending.length > 1) return;
+    const pauseMs = Math.min(COMMIT_PAUSE_MS, this.#nextCommitAt - performance.now());
+    if (pauseMs > 0) setTimeout(() => this.flush(), pauseMs);
+    else setImmediate(() => this.flush());
+  }
+
+  /** Commits the pending changes, notifies the listeners, and lets the requests respond. */
+  flush(): void {
+    const changes = this.#pending.splice(0);
+    if (changes.length === 0) return;
+    try {
+      this.commit(changes, this.#assignedIndex);
+    } catch (error) {
+      // A broken invariant stops the process on purpose, because further writes could damage the registry.
+      if (error instanceof InvariantError) throw error;
+      const lost = error instanceof RejectedChangeError ? error.selectLost(changes) : changes;
+      this.#logFailure({ changes: lost.length, error }, "a batch of changes could not be stored");
+      for (const { stored } of lost) stored.reject(error);
+      this.#pending = changes.filter((change) => !lost.includes(change));
+      return this.flush();
+    }
+    // A client that writes alone has nobody to share a commit with, so a pause would only slow it down.
+    this.#nextCommitAt = changes.length > 1 ? performance.now() + COMMIT_PAUSE_MS : 0;
+    // New tokens are not cached, so that a flood of them does not evict the clusters in use.
+    const changed = new Map(changes.map(({ token, before, after }) => [token, before && after]));
+    for (const cluster of changed.values()) {
+      // A decision's strings can be slices, which would keep their whole request in memory.
+      const copy = cluster && copyStrings(cluster);
+      if (copy !== undefined) this.#cache.set(copy.token, copy);
+    }
+    for (const { stored, token, before, after } of changes) {
+      this.listeners.notifyChange({ token, before, after }, this.index);
+      stored.resolve();
+    }
+  }
+
+  /**
+   * Stores the changes atomically and records `index` as the last event. On return, they would survive a power cut.
+   * @throws EnvironmentError if the disk fails. Nothing was stored.
+   * @throws RejectedChangeError if one change is at fault. Nothing was stored, and the others can be retried.
+   */
+  commit(changes: readonly StoreChange[], index: number): void {
+    assert(index >= this.index, () => `batch up to index ${index} after ${this.index}: the index decreased`);
+    this.#transact(() => {
+      for (const change of changes) this.#save(change);
+      this.#journal?.record(changes, this.index, index);
+      this.#sql.setLastIndex.run(index);
+    });
+    this.#durableIndex = index;
+    this.#assignedIndex = Math.max(this.#assignedIndex, index);
+  }
+
+  #save(change: StoreChange): void {
+    const { token, before, after, tombstone } = change;
+    this.#cache.delete(token);
+    try {
+      // A custom or signed token that is created again replaces its tombstone.
+      if (before === undefined && after?.kind !== "minted")
+        this.#dropTombstone(this.#sql.clusterByKey.get(tokenToKey(token)));
+      if (after === undefined) saveTombstone(this.#sql, before, tombstone);
+      else saveCluster(this.#sql, before, after);
+      this.usage.save((after ?? before).createdIndex, before, after ?? tombstone);
+    } catch (error) {
+      const failure = toEnvironmentError(error, this.#db.name);
+      throw failure instanceof EnvironmentError ? failure : new RejectedChangeError(change, error);
+    }
+  }
+
+  /** Deletes the row if it is a tombstone, and returns whether it was. */
+  #dropTombstone(row: ClusterRow | undefined): boolean {
+    if (row === undefined || row.gone_at === null) return false;
+    this.#cache.delete(row.token);
+    this.#sql.deleteCluster.run(row.created_index);
+    this.usage.save(row.created_index, toTombstone(row), undefined);
+    return true;
+  }
+
+  /** Runs `work` in a transaction, which is durable on return. */
+  #transact<T>(work: () => T): T {
+    const commit = (): T => this.#files.write(() => this.#db.transaction(work).immediate());
+    return withRegistryErrors(this.#db.name, () => this.usage.countIfCommitted(commit));
+  }
+
+  /** Wraps synchronous work in a promise and translates its errors. */
+  #run<T>(work: () => T): Promise<T> {
+    return new Promise((resolve) => resolve(withRegistryErrors(this.#db.name, work)));
+  }
+
+  // ---- reading
+
+  read(token: Token): Promise<TokenRead> {
+    return this.#run(() => ({ state: this.load(token), index: this.index }));
+  }
+
+  /** Returns a token's durable state. */
+  load(token: Token): StoredTokenState {
+    const cached = this.#cache.get(token);
+    if (cached !== undefined) return cached;
+    return withRegistryErrors(this.#db.name, () => {
+      const row = this.#sql.clusterByKey.get(tokenToKey(token));
+      const state = row && (toTombstone(row) ?? loadPage(this.#sql, [row])[0]);
+      if (state !== undefined) this.#cache.set(state.token, state);
+      return state;
+    });
+  }
+
+  findTokenByLabel(label: string): Promise<Token | undefined> {
+    return this.#run(() => this.#sql.tokenByKey.get(labelToKey(label))?.token);
+  }
+
+  findTokenByIdempotencyHash(hash: string): Promise<Token | undefined> {
+    return this.#run(() => this.#sql.tokenByIdempotencyHash.get(hash)?.token);
+  }
+
+  findDomainOwner(domain: string): Promise<Token | undefined> {
+    return this.#run(() => this.#sql.tokenByDomain.get(reverseLabels(domain))?.token);
+  }
+
+  hasDomainBelow(domain: string): Promise<boolean> {
+    const above = reverseLabels(domain);
+    // "/" is the character after ".", so this range covers all subdomains.
+    return this.#run(() => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
+  }
+
+  readPage(query: Partial<TokenQuery>): Promise<ClusterPage> {
+    return this.#run(() => {
+      const { rows, until } = this.#search(parseCursor(query.cursor), query);
+      const clusters = loadPage(this.#sql, rows);
+      const last = clusters.length < rows.length ? clusters.at(-1)?.createdIndex : until;
+      return { clusters, next: last?.toString() };
+    });
+  }
+
+  getCursorAfter({ createdIndex }: TokenCluster): string {
+    return String(createdIndex);
+  }
+
+  /** Starts or ends the journal (see `SqliteJournal.start`). A service calls this once, before any other write. */
+  startJournal(zoneSettings: string | undefined): Promise<void> {
+    return this.#run(() => {
+      const { journal, index } = this.#transact(() => SqliteJournal.start(this.#db, this, zoneSettings));
+      this.#journal = journal;
+      this.#durableIndex = index;
+      this.#assignedIndex = index;
+    });
+  }
+
+  readVersion(): Promise<RegistryVersion> {
+    const journal = must(this.#journal, () => "a zone transfer from a registry without a journal");
+    return Promise.resolve(journal.getVersion(this.index));
+  }
+
+  // ---- housekeeping
+
+  scan(cursor: string | undefined): Promise<StatePage> {
+    return this.#run(() => {
+      const states = this.#loadAfter(parseCursor(cursor));
+      return this.#toPage(states, [...states.values()].at(-1)?.toString());
+    });
+  }
+
+  #loadAfter(createdIndex: number): Map<TokenCluster | Tombstone, number> {
+    return loadStates(this.#sql, this.#sql.clustersAfter.all(createdIndex, SCAN_ROWS));
+  }
+
+  openEvictable(_networks: ReadonlySet<string>, now: number): Promise<ReadEvictable> {
+    const positions = new Map<string, number>();
+    return Promise.resolve((network, count) =>
+      this.#run(() => {
+        const rows = this.#sql.evictable.all(network, positions.get(network) ?? 0, now, count);
+        const states = loadStates(this.#sql, rows);
+        positions.set(network, Math.max(0, ...states.values()));
+        return states.size === 0 ? undefined : this.#toPage(states, undefined);
+      }),
+    );
+  }
+
+  /** @param states Each has its creation index, which tells a tombstone from a later one of the same token. */
+  #toPage(states: ReadonlyMap<TokenCluster | Tombstone, number>, next: string | undefined): StatePage {
+    const drop = (it: Tombstone): boolean => this.#dropTombstone(this.#sql.cluster.get(states.get(it) ?? 0));
+    return {
+      states: [...states.keys()],
+      next,
+      forget: (tombstones) => this.#run(() => this.#transact(() => tombstones.filter(drop))),
+    };
+  }
+
+  runHousekeeping(work: (tokens: ExpiredTokens) => Promise<void>): Promise<void> {
+    return work(this);
+  }
+
+  hasExpired(now: number): Promise<boolean> {
+    return this.#run(() => this.#sql.expired.get(now, 1) !== undefined);
+  }
+
+  listExpired(now: number, limit: number): Promise<readonly TokenCluster[]> {
+    return this.#run(() => loadPage(this.#sql, this.#sql.expired.all(now, limit)));
+  }
+
+  forget(now: number, limit: number): Promise<number> {
+    return this.#run(() => {
+      const rows = this.#sql.expiredTombstones.all(now, limit);
+      return this.#transact(() => rows.filter((row) => this.#dropTombstone(row)).length);
+    });
+  }
+
+  // ---- the registry as a whole
+
+  readSavedTime(): Promise<number | undefined> {
+    return this.#run(() => this.#sql.savedTime.get()?.saved_time ?? undefined);
+  }
+
+  saveTime(time: number, systemTime = time): Promise<number | undefined> {
+    return this.#run(() => {
+      const previous = this.#sql.savedTime.get()?.system_time ?? undefined;
+      this.#transact(() => this.#sql.saveTime.run(time, systemTime));
+      return previous;
+    });
+  }
+
+  readActivity(): Promise<ReadonlyMap<string, string>> {
+    return this.#run(() => new Map(this.#sql.allActivity.all().map((it) => [it.name, it.value])));
+  }
+
+  changeActivity(name: string, change: (text: string | undefined) => object): Promise<void> {
+    return this.#run(() => {
+      const before = this.#sql.activity.get(name)?.value;
+      const after = JSON.stringify(change(before));
+      if (after !== before) this.#transact(() => this.#sql.setActivity.run(name, after));
+    });
+  }
+
+  /** Does nothing, because an open file can always be read, and no other front end could take over the traffic. */
+  checkReady(): void {}
+
+  /** Commits a real write. A rollback or a free-space check could succeed on a full or failing disk. */
+  async checkWritable(): Promise<void> {
+    await this.#run(() => this.#transact(() => this.#sql.probe.run(PROBE_BYTES)));
+  }
+
+  stats(): Promise<StoreStats> {
+    return this.#run(() => this.usage.readStats());
+  }
+
+  /** See `FileGuard.hold`. */
+  holdFile(): () => void {
+    return this.#files.hold(this.#db);
+  }
+
+  async settled(): Promise<void> {
+    while (this.#pending.length > 0)
+      await Promise.allSettled(this.#pending.map(({ stored }) => stored.promise));
+  }
+
+  async close(): Promise<void> {
+    await this.#run(() => this.#db.close());
+  }
+}
+
+function parseCursor(cursor = "0"): number {
+  return /^\d{1,15}$/.test(cursor) ? Number(cursor) : rejectCursor();
+}
