@@ -97,6 +97,12 @@ const FLAGS = {
       1000,
       1_000_000,
     ),
+    prefill: integer(
+      "Tokens to create in quorate's registry before bootstrap, new and dns; needs h2load",
+      0,
+      0,
+      1_000_000,
+    ),
     waiters: integer("Waiting members that one process grows to, in powers of ten", 100_000, 100, 100_000),
   },
   "Beside what": {
@@ -141,6 +147,7 @@ async function main(argv: readonly string[]): Promise<number> {
     keys: values.keys,
     megabytes: values.megabytes,
     tokens: values.tokens,
+    prefill: values.prefill,
     waiters: values.waiters,
     baseline: values.baseline === "" ? undefined : resolve(values.baseline),
   };

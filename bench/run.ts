@@ -21,6 +21,8 @@ export interface Run {
   /** The most tokens and waiting members in the growth measurement. */
   readonly tokens: number;
   readonly waiters: number;
+  /** The tokens that each new registry of quorate gets before it is measured. */
+  readonly prefill: number;
   /** Another checkout of quorate, such as the last release, which is measured beside this one. */
   readonly baseline: string | undefined;
 }

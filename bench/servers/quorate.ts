@@ -1,4 +1,5 @@
 /** `quorate serve` from this checkout or from the baseline: durable, without rate limits. */
+import { getRepeatedly } from "../h2load.ts";
 import { findFreePort } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
@@ -49,4 +50,16 @@ export async function startQuorate(
     async () => (await fetch(`${url}/health`)).ok,
   );
   return { url, dnsPort, zone: ZONE, pids: [pid], stop };
+}
+
+/** Like `startQuorate`, but it also creates the tokens of `--prefill`. */
+export async function startFilledQuorate(
+  run: Run,
+  name: string,
+  store?: Etcd,
+  checkout = THIS_CHECKOUT,
+): Promise<Quorate> {
+  const quorate = await startQuorate(run, name, store, checkout);
+  if (run.prefill > 0) await getRepeatedly(run.processes, `${quorate.url}/new?size=3`, run.prefill);
+  return quorate;
 }

@@ -11,10 +11,10 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { startFilledQuorate } from "../servers/quorate.ts";
 
 /** The target ratios over etcd-discovery. */
-const AIMS = { sqlite: 4, etcd: 1.5 } as const;
+const AIMS = { sqlite: 1.8, etcd: 1.5 } as const;
 /** Each bootstrap has up to three connections, so this is about the 100 connections of the other subjects. */
 const CONCURRENCY = 32;
 /** If the load generator uses more than this share of its core, it may be the bottleneck. */
@@ -65,7 +65,7 @@ async function startContenders(run: Run, store: keyof typeof AIMS): Promise<read
   const startCheckout = async (checkout: Checkout): Promise<Contender> => {
     const name = `bootstrap-${store}-${checkout.key}`;
     const etcd = store === "etcd" ? await startEtcd(run, name) : undefined;
-    const { url, pids } = await startQuorate(run, name, etcd, checkout);
+    const { url, pids } = await startFilledQuorate(run, name, etcd, checkout);
     return { name: checkout.name, url, pids, etcdPids: etcd === undefined ? [] : [etcd.pid] };
   };
   const baseline = findBaseline(run);

@@ -9,7 +9,7 @@ import { alternate, summarizeRounds } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { findBaseline } from "../servers/checkout.ts";
 import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { startFilledQuorate } from "../servers/quorate.ts";
 import { checkAnswers, listQueries, type PublishedZone, publish } from "../zone.ts";
 
 /**
@@ -35,7 +35,7 @@ export async function measureDns(run: Run): Promise<Report> {
 }
 
 async function measureZone(run: Run, clusters: number, missing: Set<string>): Promise<Comparison> {
-  const quorate = await startQuorate(run, `dns-${clusters}-quorate`);
+  const quorate = await startFilledQuorate(run, `dns-${clusters}-quorate`);
   const zone = await publish(quorate, clusters);
   const contenders: Contender[] = [
     { name: "quorate", port: quorate.dnsPort, pids: quorate.pids, aim: undefined, zone },
@@ -52,7 +52,7 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
   const baseline = findBaseline(run);
   if (baseline !== undefined) {
     // The baseline mints tokens of its own, so its zone has the same shape but other names.
-    const other = await startQuorate(run, `dns-${clusters}-${baseline.key}`, undefined, baseline);
+    const other = await startFilledQuorate(run, `dns-${clusters}-${baseline.key}`, undefined, baseline);
     const otherZone = await publish(other, clusters);
     contenders.push({
       name: baseline.name,

@@ -16,7 +16,7 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscoveryOver,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { startFilledQuorate, startQuorate } from "../servers/quorate.ts";
 import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
 import { runWrk } from "../wrk.ts";
 import { MEMBERS } from "../zone.ts";
@@ -75,7 +75,9 @@ async function withContenders(
   for (const count of [1, 2, 3]) {
     // Each group has its own prefix. Otherwise the idle front ends would receive every change.
     const group = await Promise.all(
-      Array.from({ length: count }, () => startQuorate(run, `group${count}`, etcd)),
+      Array.from({ length: count }, () =>
+        (count === 1 ? startFilledQuorate : startQuorate)(run, `group${count}`, etcd),
+      ),
     );
     contenders.push({
       name: `quorate, ${plural(count, "front end")}`,
@@ -86,7 +88,7 @@ async function withContenders(
   }
   const baseline = findBaseline(run);
   if (baseline !== undefined) {
-    const { url, pids } = await startQuorate(run, baseline.key, etcd, baseline);
+    const { url, pids } = await startFilledQuorate(run, baseline.key, etcd, baseline);
     contenders.push({ name: baseline.name, urls: [url], pids, etcdPid: etcd.pid });
   }
   return { ...(await measure(contenders)), missing: [] };

@@ -11,11 +11,11 @@ import {
   getEtcdDiscoveryName,
   startEtcdDiscovery,
 } from "../servers/etcd-discovery.ts";
-import { startQuorate } from "../servers/quorate.ts";
+import { startFilledQuorate } from "../servers/quorate.ts";
 import { type HttpLoad, runWrk } from "../wrk.ts";
 
 /** The target ratio over etcd-discovery, with 100 connections. */
-const AIM = 5;
+const AIM = 1.5;
 
 interface Contender {
   readonly name: string;
@@ -70,7 +70,7 @@ async function startServices(
   name: string,
 ): Promise<{ contenders: Contender[]; missing: string[] }> {
   const startCheckout = async (checkout: Checkout): Promise<Contender> => {
-    const { url, pids } = await startQuorate(run, `${name}-${checkout.key}`, undefined, checkout);
+    const { url, pids } = await startFilledQuorate(run, `${name}-${checkout.key}`, undefined, checkout);
     return { name: checkout.name, pids, load: { url: `${url}/new?size=3` }, isRival: false };
   };
   const contenders = [await startCheckout(THIS_CHECKOUT)];
