@@ -2,8 +2,16 @@
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
-import { isPermanent, type TokenCluster, type TokenMember, type Tombstone } from "./cluster.ts";
+import {
+  hasRegistered,
+  isPermanent,
+  listRegisteredVoters,
+  type TokenCluster,
+  type TokenMember,
+  type Tombstone,
+} from "./cluster.ts";
 import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
+import { rejectRequest } from "./rejection.ts";
 import { listAnnouncements } from "./signed/stored-messages.ts";
 
 /** The overhead of field names, numbers and keys in etcd's JSON, which is larger than an SQLite row. */
@@ -70,6 +78,35 @@ export function estimateStoredBytes(state: TokenCluster | Tombstone): number {
   return own + founders + others;
 }
 
+/**
+ * Rejects a change that makes a token larger than `bytesMax`. The size includes room for the missing founders, so an
+ * ordinary founder never increases it. Anybody with the token's URL can cause rejections and deletions, so their records
+ * only get an eighth each.
+ * @throws RefusedError too_many_members.
+ */
+export function checkTokenSize(
+  before: TokenCluster | undefined,
+  after: TokenCluster,
+  bytesMax: number,
+): void {
+  const check = (what: string, measure: (cluster: TokenCluster) => number, limit: number): void => {
+    const bytes = measure(after);
+    if (bytes <= limit || (before !== undefined && bytes <= measure(before))) return;
+    rejectRequest("too_many_members", `${what} would take ${bytes} bytes, more than ${limit}`, {
+      advice: "use shorter peer URLs and a shorter discovery URL, or get a new token",
+    });
+  };
+  // A high --max-size allows clusters whose founders alone need more than `bytesMax`.
+  check("this token", estimateFoundedBytes, Math.max(bytesMax, getFoundersRoom(after) + bytesMax / 4));
+  check("this token's rejected registrations", getRefusalsBytes, bytesMax / 8);
+  check("this token's deleted members", ({ removed }) => removed.length * FIXED_BYTES.removal, bytesMax / 8);
+}
+
+function estimateFoundedBytes(cluster: TokenCluster): number {
+  const missing = cluster.size - listRegisteredVoters(cluster).filter(hasRegistered).length;
+  return estimateStoredBytes(cluster) + missing * FOUNDER_BYTES;
+}
+
 /** A signed token gets room for two more machines, because spares and replacements announce themselves too. */
 function getFoundersRoom({ size, signed }: TokenCluster): number {
   return signed === undefined ? size * FOUNDER_BYTES : (size + 2) * SIGNED_FOUNDER_BYTES;
@@ -99,10 +136,10 @@ function getProtectedUntil(state: TokenCluster | Tombstone): number {
 function measureParts(state: TokenCluster | Tombstone): { own: number; founders: number; others: number } {
   const name = 4 * getTextBytes(state.token) + (state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES);
   if (!isCluster(state)) return { own: FIXED_BYTES.tombstone + name, founders: 0, others: 0 };
-  const { domain = "", label = "", createdBy = "", srvName = "", refusals = [], signed } = state;
+  const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
   const own = FIXED_BYTES.token + name + 2 * domain.length + label.length + createdBy.length + srvName.length;
   let founders = state.removed.length * FIXED_BYTES.removal;
-  let others = 0;
+  let others = getRefusalsBytes(state);
   for (const [rank, member] of state.members.entries()) {
     if (rank < state.size) founders += getMemberBytes(member);
     else others += getMemberBytes(member);
@@ -112,8 +149,11 @@ function measureParts(state: TokenCluster | Tombstone): { own: number; founders:
     for (const each of [descriptor, report, ...registrations, ...announcements])
       founders += getEnvelopeBytes(each);
   }
-  for (const refusal of refusals) others += FIXED_BYTES.refusal + getTextBytes(Object.values(refusal).join());
   return { own, founders, others };
+}
+
+function getRefusalsBytes({ refusals = [] }: TokenCluster): number {
+  return refusals.reduce((sum, it) => sum + FIXED_BYTES.refusal + getTextBytes(Object.values(it).join()), 0);
 }
 
 function getMemberBytes(member: TokenMember): number {

@@ -57,6 +57,7 @@ export class RefusalWriter {
       return;
     const refusals = withRefusal(
       earlier?.createdIndex === createdIndex ? earlier.refusals : [],
+      // The refusal can wait for minutes, and its strings can be slices that keep the whole request in memory.
       copyStrings(refusal),
     );
     const after = { ...cluster, refusals: [...stored, ...refusals] };
@@ -99,7 +100,11 @@ export class RefusalWriter {
       await this.#registry.update(token, (stored) => {
         if (!isCluster(stored) || stored.createdIndex !== createdIndex) return { result: undefined };
         const all = refusals.reduce(withRefusal, stored.refusals ?? []);
-        return { result: undefined, states: all === stored.refusals ? [] : [{ ...stored, refusals: all }] };
+        if (all === stored.refusals) return { result: undefined };
+        const after = { ...stored, refusals: all };
+        // `add` has checked each refusal alone, but together they can be too large.
+        this.#storage.checkSize(stored, after);
+        return { result: undefined, states: [after] };
       });
     } catch {
       // Ignore the error, so that the member gets the reason for its refusal instead of the store's error. The refusal

@@ -6,7 +6,6 @@
 import { customAlphabet } from "nanoid";
 import type { Logger } from "pino";
 import { must } from "#lib/assert.ts";
-import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
@@ -42,7 +41,7 @@ import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster } from "../rules/idempotency.ts";
 import { extendCluster } from "../rules/lifetime.ts";
 import { formatRefusal, toRefusedRegistration } from "../rules/refused-registrations.ts";
-import { RetryLaterError, rejectRequest, TokenGoneError } from "../rules/rejection.ts";
+import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";
 import type {
   Caller,
@@ -238,11 +237,8 @@ export class Discovery extends LiveTokens {
    * @param abandoned Aborted when the client no longer waits for the response. A repeat then fails with an AbortError.
    * @throws RefusedError like `registerMember`, `rejectMissingToken` and `StorageReservation.charge`.
    */
-  async register(received: RegisterRequest, abandoned?: AbortSignal): Promise<StoredRegistration> {
+  async register(request: RegisterRequest, abandoned?: AbortSignal): Promise<StoredRegistration> {
     this.checkNotClosing();
-    // The member stays in a cache.
-    const { token, id, value, from, connection } = received;
-    const request = { ...received, ...copyStrings({ id, value, from, connection }) };
     const reservation = this.storage.createReservation(request.from);
     const decide: Decide<RegistrationPlan> = (stored, nextIndex) => {
       const cluster = requireLive(applyExpiry(this.rules, stored, this.now()));
@@ -255,14 +251,18 @@ export class Discovery extends LiveTokens {
       try {
         reservation.charge(cluster, plan.cluster, plan.created && plan.role === "member");
       } catch (error) {
-        if (plan.created || !(error instanceof RetryLaterError)) throw error;
+        if (plan.created || !(error instanceof RefusedError)) throw error;
         // A repeated registration must succeed even if it cannot be recorded. The member then stays as it was.
         return { result: plan };
       }
       return { result: plan, states: [plan.cluster], events: plan.created ? 1 : 0 };
     };
     try {
-      const { result: plan, index } = await this.registry.register(token, decide, this.closing.signal);
+      const { result: plan, index } = await this.registry.register(
+        request.token,
+        decide,
+        this.closing.signal,
+      );
       this.#events.logRegistration(plan);
       return { ...plan, index, warnings: listTokenWarnings(plan.cluster) };
     } catch (error) {

@@ -10,16 +10,22 @@ import { identifyClient } from "#lib/limits/client.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
+import { PUBLIC_TOKEN_BYTES_MAX } from "../config/limits.ts";
 import { NetworkSums, type Usage } from "../registry/usage.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import { type Amounts, computeFootprint, estimateStoredBytes, isStranger } from "../rules/footprint.ts";
+import {
+  type Amounts,
+  checkTokenSize,
+  computeFootprint,
+  estimateStoredBytes,
+  isStranger,
+} from "../rules/footprint.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 
 const MIB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
+/** The largest token without `--public`. It fits in etcd's request limit of 1.5 MiB. */
 const TOKEN_BYTES_MAX = MIB;
-/** Proxies must not lock out a founder that registers again, so founders get more. It still fits in etcd's request limit of 1.5 MiB. */
-const FOUNDED_TOKEN_BYTES_MAX = 1.25 * MIB;
 /** The default limit is half of the store's capacity, up to this size. */
 const DEFAULT_BYTES_MAX = 4096 * MIB;
 /** etcd's default quota, which is assumed for a store that does not report one. */
@@ -39,7 +45,10 @@ const CROWDED_PART = 7 / 8;
 const CAPACITY_PARTS = { stranger: 0.6, keyed: 0.8, essential: 0.85 };
 /** In an hour, a network may write this part of the room that is left in etcd, so many networks cannot use it all up. */
 const WRITTEN_PART = 1 / 64;
-/** Until etcd is this full, that limit does not apply, so that one network can run thousands of clusters or proxies. */
+/**
+ * Without `--public`, that limit only applies once etcd is this full, so that one network can run thousands of clusters
+ * or proxies.
+ */
 const NEARLY_EMPTY_PART = 1 / 4;
 /** Rejections and writes are counted for this many networks. Beyond it, the least recent one is forgotten. */
 const COUNTED_NETWORKS_MAX = { rejections: 1000, writes: 10_000 };
@@ -56,6 +65,8 @@ export interface StorageOptions {
   readonly storageBytesMax?: number | undefined;
   /** `--max-permanent-tokens`: how many permanent tokens one network may hold without a key. Default: no limit. */
   readonly permanentTokensMax?: number | undefined;
+  /** `--public`, which makes tokens smaller and always limits a network's writes to etcd. */
+  readonly publicHost?: string | undefined;
   /** Disables every limit per network, and eviction, so that only the measured size is limited. */
   readonly trustsClients?: boolean;
 }
@@ -210,15 +221,22 @@ export class StorageLimit {
       const isKeyed =
         after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
       const grows = sumBytes(growth) > 0 || growth.permanentTokens > 0;
-      const size = estimateStoredBytes(after);
-      checkTokenSize(size, grows ? TOKEN_BYTES_MAX : FOUNDED_TOKEN_BYTES_MAX);
+      this.checkSize(before, after, isEssential);
       if (grows) this.#checkGrowth(from, network, growth, isKeyed);
-      this.#countWrite(from, size, isEssential ? "essential" : isKeyed ? "keyed" : "stranger", isKeyed);
+      this.#countWrite(from, after, isEssential ? "essential" : isKeyed ? "keyed" : "stranger", isKeyed);
       if (!grows) return;
       reserved = { network, growth };
       this.#pending.add(network, growth, 1);
     };
     return { charge, close };
+  }
+
+  /** Applies the limit on the size of one token, as `charge` does. @throws RefusedError too_many_members. */
+  checkSize(before: TokenCluster | undefined, after: TokenCluster, isEssential = false): void {
+    const bytesMax = this.#options.publicHost === undefined ? TOKEN_BYTES_MAX : PUBLIC_TOKEN_BYTES_MAX;
+    // A token that was stored under a higher limit keeps it for the changes that its cluster depends on.
+    const keepsOldLimit = isEssential && before !== undefined && estimateStoredBytes(before) > bytesMax;
+    checkTokenSize(before, after, keepsOldLimit ? TOKEN_BYTES_MAX : bytesMax);
   }
 
   #checkGrowth(from: string, network: string, growth: Amounts, isKeyed: boolean): void {
@@ -275,12 +293,17 @@ export class StorageLimit {
   }
 
   /** Limits the history that the sender's network leaves in etcd, which stores the whole token again for each change. */
-  #countWrite(from: string, size: number, kind: keyof typeof CAPACITY_PARTS, isKeyed: boolean): void {
+  #countWrite(
+    from: string,
+    cluster: TokenCluster,
+    kind: keyof typeof CAPACITY_PARTS,
+    isKeyed: boolean,
+  ): void {
     const { history } = this.#usage;
     if (history === undefined) return;
     // Most changes lead to one more write that no limit may reject: a confirmation, or a tombstone. Front ends do not
     // share their counts, so each assumes that the client writes as much through the others.
-    const bytes = 2 * size * history.frontEnds;
+    const bytes = 2 * estimateStoredBytes(cluster) * history.frontEnds;
     const room = this.#getStoreRoom(CAPACITY_PARTS[kind]);
     if (room < bytes) this.#reject(from, "total", this.#describeFull());
     if (!isKeyed && from !== "" && this.#options.trustsClients !== true) {
@@ -288,7 +311,7 @@ export class StorageLimit {
       const at = this.#monotonicNow();
       const last = this.#written.get(network);
       const written = last === undefined ? 0 : last.bytes * Math.exp((last.at - at) / HOUR_MS);
-      const isSpared = this.#getStoreRoom(NEARLY_EMPTY_PART) > 0;
+      const isSpared = this.#options.publicHost === undefined && this.#getStoreRoom(NEARLY_EMPTY_PART) > 0;
       if (written > Math.max(FEW_TOKENS_BYTES, room * WRITTEN_PART) && !isSpared)
         this.#reject(from, "network", {
           problem: `the network ${network} has written ${formatBinarySize(written)} to the registry in the last hour, which is its limit`,
@@ -354,14 +377,6 @@ function computeGrowth(
     permanentTokens: current.permanentTokens - old.permanentTokens,
   };
   return { network: current.network, growth };
-}
-
-function checkTokenSize(size: number, sizeMax: number): void {
-  if (size <= sizeMax) return;
-  rejectRequest(
-    "too_many_members",
-    `this token would take ${size} bytes, more than ${sizeMax}: use shorter peer URLs and a shorter discovery URL`,
-  );
 }
 
 function sortByBytes(networks: readonly NetworkUse[]): NetworkUse[] {

@@ -14,7 +14,7 @@ function open() {
     return Promise.resolve();
   });
   const reservation = { charge: vi.fn<() => void>(), close: vi.fn<() => void>() };
-  const storage = { createReservation: () => reservation } as unknown as StorageLimit;
+  const storage = { createReservation: () => reservation, checkSize: () => {} } as unknown as StorageLimit;
   const writer = new RefusalWriter({ update } as unknown as Registry, storage, () => performance.now());
   const add = (token: string, name: string): Promise<void> => {
     const cluster = stored.get(token) ?? { ...newCluster(3), token: token as Token };
