@@ -184,6 +184,15 @@ groups:
         annotations:
           summary: "the registry of {{ $labels.instance }} is nearly full and will reject new tokens: delete tokens, or add space"
 
+      - alert: DiscoveryStorageShareLow
+        expr: >
+          quorate_storage_bytes{of="permanent"} > ignoring (of) 0.8 * quorate_storage_bytes{of="permanent_limit"}
+          or quorate_storage_bytes{of="protected"} > ignoring (of) 0.8 * quorate_storage_bytes{of="protected_limit"}
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} will soon reject permanent or signed tokens without a key: see quorate token networks"
+
       - alert: DiscoveryMemoryFull
         expr: rate(quorate_memory_evictions_total[5m]) > 0
         for: 15m

@@ -107,7 +107,7 @@ export interface TokenFilters {
 
 /** A token must match every filter that is set, and at least one must be set. */
 export interface PurgeRequest extends Pick<TokenFilters, "label" | "olderThanMs" | "newerThanMs"> {
-  /** IPv4 /24 and IPv6 /48 networks, such as `203.0.113.0/24`. An empty list matches nothing. */
+  /** IPv4 /24 and IPv6 /48 networks or wider ones, such as `203.0.113.0/24`. An empty list matches nothing. */
   readonly networks?: readonly string[] | undefined;
   /** Also deletes the tokens that eviction would keep, such as those in the middle of a bootstrap. */
   readonly includeProtected?: boolean | undefined;

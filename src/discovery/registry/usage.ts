@@ -10,7 +10,13 @@ import type { Amounts } from "../rules/footprint.ts";
 import { assessTokenHealth } from "../rules/signed/current-members.ts";
 import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
 
-const NOTHING: Readonly<Amounts> = { baseBytes: 0, extraBytes: 0, protectedBytes: 0, permanentTokens: 0 };
+const NOTHING: Readonly<Amounts> = {
+  baseBytes: 0,
+  extraBytes: 0,
+  protectedBytes: 0,
+  permanentBytes: 0,
+  permanentTokens: 0,
+};
 
 /** A store's own measurement, in bytes. */
 export interface Space {
@@ -53,10 +59,10 @@ export class NetworkSums {
       each.baseBytes += sign * amounts.baseBytes;
       each.extraBytes += sign * amounts.extraBytes;
       each.protectedBytes += sign * amounts.protectedBytes;
+      each.permanentBytes += sign * amounts.permanentBytes;
       each.permanentTokens += sign * amounts.permanentTokens;
     }
-    if (sum.baseBytes || sum.extraBytes || sum.protectedBytes || sum.permanentTokens)
-      this.networks.set(network, sum);
+    if (Object.values(sum).some((amount) => amount !== 0)) this.networks.set(network, sum);
     else this.networks.delete(network);
   }
 }

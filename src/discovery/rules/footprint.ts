@@ -34,6 +34,8 @@ export interface Amounts {
   extraBytes: number;
   /** Both kinds of bytes, if this is a stranger's token that can be protected from eviction. */
   protectedBytes: number;
+  /** The part of `protectedBytes` that never expires. */
+  permanentBytes: number;
   permanentTokens: number;
 }
 
@@ -62,13 +64,15 @@ export function computeFootprint(state: TokenCluster | Tombstone): Footprint {
   const extraBytes = Math.max(0, founders - room) + others;
   const protectedUntil = getProtectedUntil(state);
   const isLimited = protectedUntil > 0 && isStranger(network);
+  const permanentTokens = isLimited && protectedUntil === FOREVER ? 1 : 0;
   return {
     network,
     protectedUntil,
     baseBytes,
     extraBytes,
     protectedBytes: isLimited ? baseBytes + extraBytes : 0,
-    permanentTokens: isLimited && protectedUntil === FOREVER ? 1 : 0,
+    permanentBytes: permanentTokens * (baseBytes + extraBytes),
+    permanentTokens,
   };
 }
 

@@ -1,5 +1,7 @@
 /** Selects the tokens and tombstones that an operator deletes in bulk. Pure. */
+import ipaddr from "ipaddr.js";
 import { RefusedError } from "#lib/errors.ts";
+import { includesNetwork } from "#lib/includes-network.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import {
   hasRegistered,
@@ -14,6 +16,9 @@ import { computeFootprint } from "./footprint.ts";
 const MINUTE_MS = 60_000;
 /** How long a token counts as in use after its creation, after a registration, and after the last founder's. */
 const IN_USE_MS = { unused: 15 * MINUTE_MS, waiting: 24 * 60 * MINUTE_MS, complete: MINUTE_MS };
+
+/** A wider range is probably a typing error. */
+const RANGE_BITS_MIN = 8;
 
 /** A token must match every filter that is set. */
 export interface PurgeQuery {
@@ -53,7 +58,7 @@ export function evaluatePurge(
   const { network, protectedUntil } = computeFootprint(state);
   const isMatch =
     (previewedAt === undefined || ageMs >= 0) &&
-    (networks === undefined || networks.includes(network)) &&
+    (networks === undefined || includesNetwork(networks, network)) &&
     (label === undefined || (isCluster(state) && state.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs);
@@ -74,14 +79,29 @@ function isBootstrapping(state: TokenCluster | Tombstone, now: number): boolean 
 }
 
 /**
- * Parses a comma-separated list of networks. A single address is rejected, because it would select its neighbours too.
+ * Parses a comma-separated list of networks, or of wider ranges such as a provider's IPv6 /32. A single address is
+ * rejected, because it would select its neighbours too.
  */
 export function parseNetworks(given: string): readonly string[] {
   return given.split(",").map((item) => {
     const [address = "", bits] = item.trim().split("/");
     const { network } = identifyClient(address);
     if (network.endsWith(`/${bits}`)) return network;
+    const range = network.replace(/\/\d+$/, `/${bits}`);
+    if (isWiderRange(range, network)) return range;
     const example = network.includes("/") ? network : "203.0.113.0/24";
-    throw new Error(`expected an IPv4 /24 or an IPv6 /48, such as ${example}`);
+    throw new Error(
+      `expected an IPv4 network from /8 to /24 or an IPv6 network from /8 to /48, such as ${example}`,
+    );
   });
+}
+
+/** Whether the range begins with the network, and contains others too. */
+function isWiderRange(range: string, network: string): boolean {
+  if (!ipaddr.isValidCIDR(range)) return false;
+  const [address, bits] = ipaddr.parseCIDR(range);
+  const [, networkBits] = ipaddr.parseCIDR(network);
+  const family = address.kind() === "ipv4" ? ipaddr.IPv4 : ipaddr.IPv6;
+  const isFirst = family.networkAddressFromCIDR(range).toString() === address.toString();
+  return isFirst && bits >= RANGE_BITS_MIN && bits < networkBits;
 }

@@ -80,8 +80,22 @@ export class ServiceMetrics {
       "quorate_storage_bytes",
       "The storage limit, the part of it that is free for new tokens, and the size and limit of strangers' signed and permanent tokens",
       () => {
-        const { limit, free, protected: used, protectedLimit } = discovery.storage.state;
-        return Object.entries({ limit, free, protected: used, protected_limit: protectedLimit });
+        const {
+          limit,
+          free,
+          protected: used,
+          protectedLimit,
+          permanent,
+          permanentLimit,
+        } = discovery.storage.state;
+        return Object.entries({
+          limit,
+          free,
+          protected: used,
+          protected_limit: protectedLimit,
+          permanent,
+          permanent_limit: permanentLimit,
+        });
       },
       ["of"],
     );

@@ -32,8 +32,15 @@ const DEFAULT_BYTES_MAX = 4096 * MIB;
 const ASSUMED_CAPACITY = 2048 * MIB;
 /** The registry is full once less than this is free. A network that holds or writes less is always small. */
 const FEW_TOKENS_BYTES = 32 * 1024;
-/** Parts of the limit. */
-const PARTS = { reserve: 1 / 16, protected: 1 / 2, network: 1 / 16, extras: 1 / 256, smallNetwork: 1 / 4096 };
+/** Parts of the limit. Permanent tokens never leave by themselves, so they get only half of the protected part. */
+const PARTS = {
+  reserve: 1 / 16,
+  protected: 1 / 2,
+  permanent: 1 / 4,
+  network: 1 / 16,
+  extras: 1 / 256,
+  smallNetwork: 1 / 4096,
+};
 /**
  * Once all extra bytes together take this part of the strangers' room, only small networks can add more. Eviction cannot
  * tell who sent them, so together with the protected half, they must not be enough to start it.
@@ -59,6 +66,11 @@ const TOO_MANY_PROTECTED: Problem = {
   advice: "ask the operator for a key, or to delete such tokens or raise --storage-limit",
 };
 
+const TOO_MANY_PERMANENT: Problem = {
+  ...TOO_MANY_PROTECTED,
+  problem: "permanent tokens without a key have used up their quarter of the registry",
+};
+
 export interface StorageOptions {
   readonly logger?: Logger;
   /** `--storage-limit`, in bytes. Default: derived from the store. */
@@ -79,6 +91,9 @@ export interface StorageState {
   /** The bytes of strangers' signed and permanent tokens. */
   readonly protected: number;
   readonly protectedLimit: number;
+  /** The permanent tokens among those. */
+  readonly permanent: number;
+  readonly permanentLimit: number;
   /** Whether this front end has not added up all stored tokens yet. */
   readonly isCounting: boolean;
   /** Set if every new token without a key is currently rejected, and says why. */
@@ -95,6 +110,7 @@ export interface StorageSizes {
   /** The limit without the reserve for clients with a key. */
   readonly strangersLimit: number;
   readonly protectedLimit: number;
+  readonly permanentLimit: number;
   /** A network that holds less than this loses nothing to eviction, and can still add to a crowded registry. */
   readonly smallNetwork: number;
 }
@@ -142,18 +158,21 @@ export class StorageLimit {
       limit,
       strangersLimit: Math.floor(usable * (1 - PARTS.reserve)),
       protectedLimit: Math.floor(usable * PARTS.protected),
+      permanentLimit: Math.floor(usable * PARTS.permanent),
       smallNetwork: Math.max(FEW_TOKENS_BYTES, usable * PARTS.smallNetwork),
     };
   }
 
   get state(): StorageState {
-    const { limit, strangersLimit, protectedLimit } = this.sizes;
+    const { limit, strangersLimit, protectedLimit, permanentLimit } = this.sizes;
     const isFull = this.#getFree(strangersLimit, CAPACITY_PARTS.stranger) < FEW_TOKENS_BYTES;
     return {
       limit,
       free: Math.max(0, Math.min(limit, this.#getFree(limit, CAPACITY_PARTS.stranger))),
       protected: Math.max(0, this.#usage.sums.total.protectedBytes),
       protectedLimit,
+      permanent: Math.max(0, this.#usage.sums.total.permanentBytes),
+      permanentLimit,
       isCounting: this.#usage.isCounting,
       problem: isFull ? formatProblem(this.#describeFull()) : undefined,
       historyProblem: this.#usage.history?.problem,
@@ -240,7 +259,7 @@ export class StorageLimit {
   }
 
   #checkGrowth(from: string, network: string, growth: Amounts, isKeyed: boolean): void {
-    const { limit, strangersLimit, protectedLimit, smallNetwork } = this.sizes;
+    const { limit, strangersLimit, protectedLimit, permanentLimit, smallNetwork } = this.sizes;
     const free = isKeyed
       ? this.#getFree(limit, CAPACITY_PARTS.keyed)
       : this.#getFree(strangersLimit, CAPACITY_PARTS.stranger);
@@ -268,12 +287,12 @@ export class StorageLimit {
 
     const crowdedPart = Math.max(base, extra) < smallNetwork ? 0 : 1 - CROWDED_PART;
     if (free < strangersLimit * crowdedPart) this.#reject(from, "total", this.#describeFull());
-    const protectedBytes = this.#usage.sums.total.protectedBytes + this.#pending.total.protectedBytes;
-    if (
-      growth.protectedBytes > 0 &&
-      protectedBytes + growth.protectedBytes > protectedLimit * (1 - crowdedPart)
-    )
-      this.#reject(from, "total", TOO_MANY_PROTECTED);
+    const exceeds = (amount: keyof Amounts, bytesMax: number): boolean => {
+      const total = this.#usage.sums.total[amount] + this.#pending.total[amount] + growth[amount];
+      return growth[amount] > 0 && total > bytesMax * (1 - crowdedPart);
+    };
+    if (exceeds("permanentBytes", permanentLimit)) this.#reject(from, "total", TOO_MANY_PERMANENT);
+    if (exceeds("protectedBytes", protectedLimit)) this.#reject(from, "total", TOO_MANY_PROTECTED);
   }
 
   /** Waiting frees no permanent token, so unlike the other limits, this one does not ask the client to try again. */
@@ -374,6 +393,7 @@ function computeGrowth(
     baseBytes: current.baseBytes - old.baseBytes,
     extraBytes: current.extraBytes - old.extraBytes,
     protectedBytes: current.protectedBytes - old.protectedBytes,
+    permanentBytes: current.permanentBytes - old.permanentBytes,
     permanentTokens: current.permanentTokens - old.permanentTokens,
   };
   return { network: current.network, growth };

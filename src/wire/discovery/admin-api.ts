@@ -1,4 +1,5 @@
 /** The JSON of `/admin/tokens` and `/admin/storage`. response-schemas.ts describes each field. Pure. */
+import { includesNetwork } from "#lib/includes-network.ts";
 import type { TimeText, TokenStatus } from "./token-status.ts";
 
 /** The most tokens in one response. */
@@ -82,7 +83,9 @@ export function selectNetworks(
   return networks
     .filter((it) => it.bytes > largerThan * 1024 && it.rejections >= minRejections)
     .map(({ network }) => network)
-    .filter((network) => /^\S+\/\d+$/.test(network) && (among?.includes(network) ?? true));
+    .filter(
+      (network) => /^\S+\/\d+$/.test(network) && (among === undefined || includesNetwork(among, network)),
+    );
 }
 
 /** Adds counts to the sums of their networks. */

@@ -151,6 +151,32 @@ tests:
             exp_annotations:
               summary: "the registry of a is nearly full and will reject new tokens: delete tokens, or add space"
 
+  - name: permanent tokens have nearly used up their share of one registry, and signed tokens of another
+    interval: 1m
+    input_series:
+      - series: quorate_storage_bytes{instance="a", of="permanent"}
+        values: 86x15
+      - series: quorate_storage_bytes{instance="a", of="permanent_limit"}
+        values: 100x15
+      - series: quorate_storage_bytes{instance="b", of="protected"}
+        values: 86x15
+      - series: quorate_storage_bytes{instance="b", of="protected_limit"}
+        values: 100x15
+      - series: quorate_storage_bytes{instance="c", of="permanent"}
+        values: 79x15
+      - series: quorate_storage_bytes{instance="c", of="permanent_limit"}
+        values: 100x15
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: DiscoveryStorageShareLow
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "a will soon reject permanent or signed tokens without a key: see quorate token networks"
+          - exp_labels: { severity: ticket, instance: b }
+            exp_annotations:
+              summary: "b will soon reject permanent or signed tokens without a key: see quorate token networks"
+
   - name: one service keeps closing connections to free memory, and another did so once
     interval: 1m
     input_series:

@@ -122,6 +122,10 @@ export function checkStorage(storage: StorageState): ServiceCheck {
     return { link, tone: "bad", summary, problems: [`new tokens are rejected: ${problem}`, ...problems] };
   if (limit - free > limit * STORAGE_SHARE_MAX)
     problems.push("the registry is nearly full; delete tokens, or raise --storage-limit");
+  if (storage.permanent > storage.permanentLimit * STORAGE_SHARE_MAX)
+    problems.push(
+      "permanent tokens without a key have nearly used up their quarter; delete some, or raise --storage-limit",
+    );
   if (storage.protected > storage.protectedLimit * STORAGE_SHARE_MAX)
     problems.push(
       "signed and permanent tokens without a key have nearly used up their half; delete some, or raise --storage-limit",

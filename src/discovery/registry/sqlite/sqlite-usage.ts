@@ -53,7 +53,8 @@ export class SqliteUsage implements Usage {
       .get() as Counts;
     const networks = db.prepare<[], Amounts & { network: string }>(
       `SELECT network, sum(base_bytes) AS baseBytes, sum(extra_bytes) AS extraBytes, sum(protected_bytes) AS protectedBytes,
-         sum(permanent_tokens) AS permanentTokens FROM footprints GROUP BY network`,
+         sum(permanent_tokens * protected_bytes) AS permanentBytes, sum(permanent_tokens) AS permanentTokens
+       FROM footprints GROUP BY network`,
     );
     for (const row of networks.iterate()) this.sums.add(row.network, row, 1);
     const courses = db.prepare<[], HealthCourse>(

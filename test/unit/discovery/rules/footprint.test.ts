@@ -134,5 +134,8 @@ test("only strangers' signed and permanent tokens count towards their half", () 
 test("a purge takes whole networks, and names the network of an address", () => {
   expect(parseNetworks("10.0.1.0/24, 2001:DB8:0::/48")).toEqual(["10.0.1.0/24", "2001:db8::/48"]);
   for (const given of ["10.0.1.7", "10.0.1.0/16"]) expect(() => parseNetworks(given)).toThrow("10.0.1.0/24");
+  expect(parseNetworks("10.1.0.0/16,2001:DB8::/32")).toEqual(["10.1.0.0/16", "2001:db8::/32"]);
+  for (const given of ["10.0.1.0/32", "2001:db8::/64", "0.0.0.0/0"])
+    expect(() => parseNetworks(given)).toThrow("such as");
   expect(() => parseNetworks("")).toThrow("such as");
 });

@@ -1,14 +1,18 @@
 /** Tokens with a member list or a domain last until they are deleted, so their number is limited instead. */
 import { expect, onTestFinished, test } from "vitest";
-import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { parseNetworks } from "#discovery/rules/purge.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { must } from "#lib/assert.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
+import { TokenKey } from "#wire/signed/token-key.ts";
+import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { awaitRejection, buildLongValue, HOUR_MS, listMembers, NOW, request } from "../support/make.ts";
 import { storeOldToken } from "../support/old-tokens.ts";
+import { descriptor } from "../support/signed-messages.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
@@ -111,16 +115,36 @@ test("permanent tokens from many networks leave room for other tokens, and their
   let network = 0;
   while ((await getOutcome(create(`198.51.${network++}.1`))) === "ok");
   expect((await awaitRejection(create("203.0.113.1"))).message).toContain(
-    "used up their half of the registry",
+    "used up their quarter of the registry",
   );
-  expect(usage.sums.total.baseBytes).toBeLessThanOrEqual(MIB / 2);
+  expect(usage.sums.total.baseBytes).toBeLessThanOrEqual(MIB / 4);
   await create("203.0.113.1", {});
   await discovery.register(request(1, { token: first.token, id: getFirstMember(first).id }));
   for (const n of [2, 3]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
-  // Huge proxies would make the permanent tokens grow beyond their half.
+  // Huge proxies would make the permanent tokens grow beyond their quarter.
   await expect(
     discovery.register(request(4, { token: first.token, value: buildLongValue(4) })),
-  ).rejects.toThrow("used up their half");
+  ).rejects.toThrow("used up their quarter");
+});
+
+test("permanent tokens from one IPv6 /32 leave room for signed tokens, and one purge removes them", async () => {
+  const before = await open({ storageBytesMax: MIB });
+  const neighbour = await before.create("2001:db9::1");
+  await Promise.allSettled(Array.from({ length: 150 }, (_, n) => before.create(`2001:db8:${n}::1`)));
+  await before.discovery.close();
+  const { discovery, create, isLive } = await open({ storageBytesMax: MIB }, before.folder);
+  await discovery.stats();
+  const from = "203.0.113.1";
+  expect(await getOutcome(create(from))).toBe("storage_full");
+  const key = new TokenKey();
+  const signed = verifyMessage(key.token, key.sign(descriptor(NOW)));
+  await discovery.accept(key.token as Token, { ...signed, from, creator: () => ({ from }) });
+  const { permanent, permanentLimit } = discovery.storage.state;
+  expect(permanent / permanentLimit).toBeGreaterThan(0.9);
+
+  const query = { networks: parseNetworks("2001:db8::/32"), includesProtected: true };
+  await discovery.evictor.purge(query, undefined, { from: "127.0.0.1", keyName: "ops" });
+  expect([await getOutcome(create(from)), await isLive(neighbour)]).toEqual(["ok", true]);
 });
 
 test("the limit applies to new tokens while the old ones are still being counted", async () => {

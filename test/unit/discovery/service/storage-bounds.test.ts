@@ -43,7 +43,7 @@ function open(options: StorageOptions = {}, history?: History) {
     }
   };
   const hold = (address: string, amounts: Partial<Amounts>): void => {
-    const none = { baseBytes: 0, extraBytes: 0, protectedBytes: 0, permanentTokens: 0 };
+    const none = { baseBytes: 0, extraBytes: 0, protectedBytes: 0, permanentBytes: 0, permanentTokens: 0 };
     usage.sums.add(identifyClient(address).network, { ...none, ...amounts }, 1);
   };
   const measure = (part: number): void => {
@@ -192,6 +192,18 @@ test("a flood of changes is only limited once etcd is a quarter full, and only f
     "share_used",
     "ok",
   ]);
+});
+
+test("a public service limits a network's rewrites even in an empty etcd, and still takes its founders", () => {
+  let written = 0;
+  const { charge } = open(
+    { publicHost: "example.com" },
+    { ...ETCD, recordWrite: (bytes) => (written += bytes) },
+  );
+  const large = { ...FOUNDED, label: "x".repeat(60 * KIB) };
+  for (let repeat = 0; repeat < 500; repeat++) charge(large, large);
+  expect(written).toBeLessThan(20 * MIB);
+  expect(charge(CLUSTER, FOUNDED, true)).toBe("ok");
 });
 
 test("a token of 1 MiB takes no more extra bytes, but still its founders", () => {
