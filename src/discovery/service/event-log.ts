@@ -5,6 +5,7 @@
 
 import type { Logger } from "pino";
 import { RefusedError } from "#lib/errors.ts";
+import { identifyClient } from "#lib/limits/client.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { truncate } from "#lib/truncate.ts";
 import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
@@ -61,18 +62,27 @@ export interface TokenChange extends Pick<RuleOutcome, "plan"> {
 }
 
 /**
- * The maximum number of log lines per second for each kind of refusal, because anybody can cause refusals. Further
- * refusals are only counted, and appear as `skipped` in the next line.
+ * Anybody can cause refusals, so each kind gets only this many log lines in a minute. Further refusals are counted, and
+ * appear in a summary at the end of that minute.
  */
-const REFUSALS_PER_SECOND_MAX = 100;
+const REFUSAL_LINES_MAX = { network: 20, total: 200 };
+const MINUTE_MS = 60_000;
 /** Longer text is cut, because a reason can quote a whole request. */
 const TEXT_LENGTH_MAX = 1000;
+
+/** The refusals of one kind in the current minute. */
+interface RefusalCounts {
+  logged: number;
+  skipped: number;
+  /** The number of refusals of each network that has a line in the log. */
+  readonly networks: Map<string, number>;
+}
 
 export class EventLog {
   /** The number of events of each kind since the start. */
   readonly counts: Counts = {};
   readonly #logger: Logger;
-  readonly #seconds = new Map<RefusalEvent, { readonly beganAt: number; refusals: number }>();
+  readonly #refusals = new Map<RefusalEvent, RefusalCounts>();
 
   constructor(logger: Logger) {
     this.#logger = logger.child({ caller: "discovery/service/event-log" });
@@ -174,20 +184,32 @@ export class EventLog {
     fields: Readonly<Record<string, string>>,
   ): void {
     this.#count("refused");
-    const now = performance.now();
-    const last = this.#seconds.get(event);
-    const second = last !== undefined && now - last.beganAt < 1000 ? last : { beganAt: now, refusals: 0 };
-    this.#seconds.set(event, second);
-    if (++second.refusals > REFUSALS_PER_SECOND_MAX) return;
-    const skipped = (last?.refusals ?? 0) - REFUSALS_PER_SECOND_MAX;
+    const counts = this.#refusals.get(event) ?? this.#startMinute(event);
+    const { network } = identifyClient(caller?.from ?? "");
+    const earlier = counts.networks.get(network) ?? 0;
+    const isLogged = earlier < REFUSAL_LINES_MAX.network && counts.logged < REFUSAL_LINES_MAX.total;
+    if (isLogged || earlier > 0) counts.networks.set(network, earlier + 1);
+    counts[isLogged ? "logged" : "skipped"]++;
+    if (!isLogged) return;
     const texts = Object.entries(fields).map(([name, value]) => [
       name,
       truncate(redactTokens(value, subject), TEXT_LENGTH_MAX),
     ]);
-    this.write(event, subject, caller, {
-      ...Object.fromEntries(texts),
-      skipped: skipped > 0 ? skipped : undefined,
-    });
+    this.write(event, subject, caller, Object.fromEntries(texts));
+  }
+
+  #startMinute(event: RefusalEvent): RefusalCounts {
+    const counts: RefusalCounts = { logged: 0, skipped: 0, networks: new Map() };
+    this.#refusals.set(event, counts);
+    setTimeout(() => this.#endMinute(event, counts), MINUTE_MS).unref();
+    return counts;
+  }
+
+  #endMinute(event: RefusalEvent, { skipped, networks }: RefusalCounts): void {
+    this.#refusals.delete(event);
+    if (skipped === 0) return;
+    const [network] = [...networks].reduce((most, each) => (each[1] > most[1] ? each : most));
+    this.#logger.info({ event, skipped, network }, "more requests were rejected");
   }
 }
 

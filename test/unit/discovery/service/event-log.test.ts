@@ -1,7 +1,8 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import type { Report } from "#wire/signed/messages.ts";
 import { getNodeUrl, NOW, newCluster, newCompleteCluster, TOKEN } from "../support/make.ts";
 import { member, report } from "../support/signed-messages.ts";
@@ -20,18 +21,28 @@ function withReport(changes: Partial<Report>): TokenCluster {
   };
 }
 
-test("a flood of one kind of refusal is counted, and does not hide other kinds", () => {
-  const now = vi.spyOn(performance, "now").mockReturnValue(0);
-  onTestFinished(() => now.mockRestore());
+test("a network's flood of refusals is summarised, and hides neither other kinds nor other networks", () => {
+  stopClock("setTimeout", "clearTimeout");
   const { lines, events } = open();
-  for (let n = 0; n < 130; n++) events.logRefusal("key refused", undefined, undefined, {});
-  events.logRefusal("registration refused", undefined, undefined, {});
-  now.mockReturnValue(1000);
-  events.logRefusal("key refused", undefined, undefined, {});
-  expect(lines.slice(100)).toMatchObject([
+  for (let n = 0; n < 250; n++) events.logRefusal("key refused", undefined, { from: `192.0.2.${n}` }, {});
+  events.logRefusal("registration refused", undefined, { from: "192.0.2.1" }, {});
+  events.logRefusal("key refused", undefined, { from: "192.0.3.1" }, {});
+  vi.advanceTimersByTime(60_000);
+  events.logRefusal("key refused", undefined, { from: "192.0.2.1" }, {});
+  expect(lines.slice(20)).toMatchObject([
     { msg: "registration refused" },
-    { msg: "key refused", skipped: 30 },
+    { msg: "key refused", "remote-addr": "192.0.3.1" },
+    { msg: "more requests were rejected", event: "key refused", skipped: 230, network: "192.0.2.0/24" },
+    { msg: "key refused", "remote-addr": "192.0.2.1" },
   ]);
+});
+
+test("a flood of refusals from many networks is summarised too", () => {
+  stopClock("setTimeout", "clearTimeout");
+  const { lines, events } = open();
+  for (let n = 0; n < 300; n++) events.logRefusal("key refused", undefined, { from: `2001:db8:${n}::1` }, {});
+  vi.advanceTimersByTime(60_000);
+  expect(lines.slice(200)).toMatchObject([{ skipped: 100 }]);
 });
 
 test.for([
