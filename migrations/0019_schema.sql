@@ -1,6 +1,6 @@
 -- The registry of the discovery service, in format 19, which is the format of quorate 0.5.
 --
--- Only a new registry runs this file. To change the schema, add a file with the next number, such as 0020_NAME.sql.
+-- Only a new registry runs this file. To change the schema, add a file with the next number, such as 0021_NAME.sql.
 -- The order of the columns is part of the format, because rows are inserted by position.
 --
 -- A column named *_index holds the index of an event. Times are in milliseconds since 1970. A column named `cluster`
@@ -91,9 +91,9 @@ CREATE UNIQUE INDEX clusters_by_domain ON clusters (domain_path) WHERE domain_pa
 CREATE UNIQUE INDEX clusters_by_idempotency_hash ON clusters (idempotency_hash) WHERE idempotency_hash IS NOT NULL;
 
 -- Finds a token's row. Minted tokens are random, so each would dirty a page of its own if it were entered at its
--- creation. They are therefore entered later, many at a time and in order (token-index.ts).
+-- creation. They are therefore entered later, many at a time and in order. Format 20 drops this table.
 CREATE TABLE token_index (
-  -- The hash in a generated token's DNS label, or a custom token itself (token-key.ts).
+  -- The hash in a generated token's DNS label, or a custom token itself.
   token TEXT PRIMARY KEY,
   cluster INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
