@@ -20,8 +20,6 @@ export class PublicUrls {
   readonly publicUrl: string | undefined;
   readonly #clients: ClientAddresses;
   readonly #fallback: string;
-  /** A cache of one entry, since nearly all requests have the same Host header. */
-  #last = { origin: "", base: "" };
 
   /** @param fallback The base URL for requests without a valid Host header. */
   constructor(publicUrl: string | undefined, clients: ClientAddresses, fallback: string) {
@@ -34,10 +32,7 @@ export class PublicUrls {
   getBaseUrl(c: HttpOrigin): string {
     if (this.publicUrl !== undefined) return this.publicUrl;
     const [scheme, host] = this.#getSchemeAndHost(c);
-    const origin = `${scheme}://${host}`;
-    if (origin !== this.#last.origin)
-      this.#last = { origin, base: toCanonicalBase(origin) ?? this.#fallback };
-    return this.#last.base;
+    return toCanonicalBase(`${scheme}://${host}`) ?? this.#fallback;
   }
 
   /** Returns the canonical base URL for a gRPC call, without a trailing slash. */

@@ -9,14 +9,17 @@ import type { Steps } from "#lib/limits/steps.ts";
 import type { Registry } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import {
+  type ActivityBucket,
   addCounts,
   addHour,
   addUptime,
   type Counts,
+  computeBuckets,
   HOUR_MS,
   HOURS_MAX,
   type Hour,
   LAST_BACKUP,
+  type Period,
   parseBackupRecord,
   parseHour,
   parseUptime,
@@ -115,6 +118,12 @@ export class ActivityRecorder {
         now,
       };
     });
+  }
+
+  /** Like `read`, but also adds up the figures for a chart of the period. */
+  async readPeriod(period: Period): Promise<{ activity: ServiceActivity; buckets: ActivityBucket[] }> {
+    const activity = await this.read();
+    return { activity, buckets: await ownLane.runInSlices(computeBuckets(activity, period)) };
   }
 
   async #saveHour(name: string, hour: Hour): Promise<void> {

@@ -4,7 +4,6 @@ import { html } from "hono/html";
 import {
   type ActivityBucket,
   addCounts,
-  computeBuckets,
   computeMedianMs,
   type Interval,
   joinIntervals,
@@ -14,7 +13,6 @@ import {
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
 import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
 import type { Markup } from "#wire/web/components.ts";
 import { formatShortDuration, renderDate } from "./time-text.ts";
@@ -43,8 +41,8 @@ export class ActivityView {
 
   /** @throws EnvironmentError if the registry cannot be read. */
   static async open(discovery: Discovery, period: Period): Promise<ActivityView> {
-    const activity = await discovery.activity.read();
-    return new ActivityView(activity, period, await ownLane.runInSlices(computeBuckets(activity, period)));
+    const { activity, buckets } = await discovery.activity.readPeriod(period);
+    return new ActivityView(activity, period, buckets);
   }
 
   private constructor(activity: ServiceActivity, period: Period, buckets: readonly ActivityBucket[]) {
