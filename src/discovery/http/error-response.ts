@@ -42,14 +42,18 @@ export function handleError(services: HttpServices, pages: BrowserPages): ErrorH
     if (format === "text") return plainTextError(status, message, headers);
     const isFailure = reason === "unavailable";
     // The error carries its token's index. If the token cannot be read, the lowest index is still safe.
-    const { token, readIndex, findToken } = c.var;
-    if (token !== undefined && readIndex === undefined && !isFailure)
-      await findToken(token).catch(() => undefined);
-    const index = c.get("readIndex") ?? services.discovery.baseIndex;
+    const tokenIndex = c.get("readIndex") ?? (isFailure ? undefined : await readTokenIndex(c));
+    const index = tokenIndex ?? services.discovery.baseIndex;
     // After a 5xx, a registering etcd would exit without printing the reason.
     if (isFailure && c.req.method === "PUT") return v2Error("notStored", message, index);
     return v2Error(reason, message, index, headers);
   };
+}
+
+async function readTokenIndex(c: HttpContext): Promise<number | undefined> {
+  const { token, findToken } = c.var;
+  const found = token === undefined ? undefined : await findToken(token).catch(() => undefined);
+  return found?.index;
 }
 
 /** etcd never requests `/TOKEN/members/NAME`. */

@@ -29,9 +29,10 @@ async function open(exists: boolean) {
 test.for([true, false])("no v2 request lists or changes a signed token (exists: %s)", async (exists) => {
   const { app, token, id, expectUnchanged } = await open(exists);
   const escaped = `%${token.charCodeAt(0).toString(16)}${token.slice(1)}`;
-  const roots = [token, `/${token}/`, escaped, `v2/keys/${token}`, `v2//keys%2F${escaped}`];
-  // No route matches an escaped token.
-  const getAdvice = (root: string): string => (root === escaped ? "no such path" : "quorate join");
+  // Only the part after /v2/keys/ is decoded, so no route matches these.
+  const unknown = [escaped, `v2//keys%2F${escaped}`];
+  const roots = [token, `/${token}/`, `v2/keys/${token}`, `v2//keys/%2F${escaped}`, ...unknown];
+  const getAdvice = (root: string): string => (unknown.includes(root) ? "no such path" : "quorate join");
   for (const root of roots)
     for (const below of ["", "/_config", "/_config/size", `/${id}`, "/b2", "/x/_config/size"])
       for (const [method, query] of [

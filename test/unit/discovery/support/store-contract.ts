@@ -183,7 +183,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect(await store.stats()).toMatchObject({ clusters: 1, complete: 1, members: 1 });
     });
 
-    test("applies several changes to one cluster in one batch in order", async () => {
+    test("applies several changes to one cluster in one batch in order", () => {
       const one = newCluster(3);
       const two = withRegistrations(newCluster(3), request(1));
       const three = undefined;

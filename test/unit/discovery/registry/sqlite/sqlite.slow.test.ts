@@ -245,14 +245,14 @@ describe("the SQLite store", () => {
     const path = join(mount, "registry.db");
     const store = await openStore(path);
     let kept = 0;
-    const fill = async (): Promise<void> => {
+    const fill = (): void => {
       for (;;) {
         const changes = Array.from({ length: 100 }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
         store.commit(changes, kept + 101);
         kept += 100;
       }
     };
-    const full = await catchEnvironmentError(fill());
+    const full = await catchEnvironmentError(Promise.resolve().then(fill));
     expect(full.code).toBe("disk_full");
     expect(full.message).toContain("the disk is full");
     expect(kept).toBeGreaterThan(100);
