@@ -60,7 +60,9 @@ export async function visit(
     if (new URL(request.url()).origin !== new URL(url).origin) complaints.push(`asked ${request.url()}`);
   });
   page.on("response", (response) => {
-    if (!response.ok() && !response.request().isNavigationRequest())
+    // This is how a live page learns that its token is gone.
+    const isGone = response.status() === 404 && response.url() === page.url();
+    if (!response.ok() && !response.request().isNavigationRequest() && !isGone)
       complaints.push(`${response.status()} for ${response.url()}`);
   });
   await page.goto(url);
