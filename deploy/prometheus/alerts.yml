@@ -200,6 +200,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps closing connections to free memory: see which networks its log names, or add memory"
 
+      - alert: DiscoveryMemoryGuard
+        expr: sum without (of) (increase(quorate_memory_guard_resets_total[1h])) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} nearly ran out of memory and reset connections: see which network its log names, and report a bug"
+
       - alert: DiscoveryCannotRenew
         expr: quorate_certificate_failures > 0
         for: 1h

@@ -5,6 +5,7 @@ import type { Logger } from "pino";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
+import { MemoryGuard } from "#lib/limits/memory-guard.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { VERSION } from "#lib/version.ts";
 import { formatDelegationRecords } from "#wire/discovery/about.ts";
@@ -25,7 +26,7 @@ import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import type { ConsoleOptions, HttpServices } from "./http/context.ts";
 import { createRedirectApp } from "./http/redirect-app.ts";
-import { HttpServer } from "./http/server.ts";
+import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { openRegistry, restoreKeys } from "./registry/open-registry.ts";
 import { isWithin } from "./rules/domain-name.ts";
 import { EventLog } from "./service/event-log.ts";
@@ -46,6 +47,11 @@ export interface RunningService {
   close(): Promise<void>;
 }
 
+interface StartOptions extends ConsoleOptions {
+  /** Starts the memory guard. In a shared process, it would reset clients because of memory that other code uses. */
+  readonly ownsProcess?: boolean;
+}
+
 /** The parts that exist before the first port is opened. */
 interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery" | "metrics" | "logger"> {
   readonly tls: ServerTls | undefined;
@@ -60,9 +66,9 @@ interface Core extends Pick<ProtocolServices, "options" | "access" | "discovery"
 export async function startServing(
   options: ServeOptions,
   logger: Logger,
-  consoleOptions: ConsoleOptions = {},
+  { ownsProcess = false, ...consoleOptions }: StartOptions = {},
 ): Promise<RunningService> {
-  const closers: (() => Promise<void>)[] = [];
+  const closers: (() => Promise<void> | void)[] = [];
   const close = async (): Promise<void> => {
     for (const closer of closers.toReversed()) await closer();
   };
@@ -106,6 +112,8 @@ export async function startServing(
     };
     const tls = fileTls ?? certificate;
     const core: Core = { options, tls, certificate, access, discovery, metrics, budget, logger };
+    const guard = ownsProcess ? startGuard(core) : undefined;
+    closers.push(() => guard?.close());
 
     const dns = options.listenDns.length === 0 ? undefined : await startDns(core);
     if (dns !== undefined) closers.push(() => dns.close());
@@ -135,6 +143,24 @@ export async function startServing(
     await close();
     throw error;
   }
+}
+
+function startGuard({ options, budget, metrics, logger }: Core): MemoryGuard {
+  return new MemoryGuard({
+    limits: options.memory.guard,
+    connections: budget.accounts,
+    onReset(network, { heapBytes, residentBytes }) {
+      metrics.guardResets.inc({ of: network === undefined ? "all" : "network" });
+      logger.error(
+        {
+          network: network ?? "all",
+          heap: formatBinarySize(heapBytes),
+          resident: formatBinarySize(residentBytes),
+        },
+        "the memory guard reset connections because memory was running out; please report this as a bug",
+      );
+    },
+  });
 }
 
 async function openCertificate(
@@ -186,7 +212,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
 }
 
 /** Starts HTTP and gRPC, which share their ports and their limits. */
-function startHttpAndGrpc(
+async function startHttpAndGrpc(
   core: Core,
   dns: DnsServer | undefined,
   forConsole: ConsoleOptions & Pick<HttpServices, "frontEnds">,
@@ -208,7 +234,7 @@ function startHttpAndGrpc(
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
   const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit, dns };
-  return HttpServer.start({
+  const server = await startHttpServer({
     app: createApp({ ...services, ...forConsole, tls, certificate: core.certificate }),
     redirectApp: options.redirectsHttp
       ? createRedirectApp(options.publicUrl ?? `https://${options.publicHost}`, core.certificate)
@@ -218,7 +244,6 @@ function startHttpAndGrpc(
     listen: listenHttp,
     tls,
     budget,
-    polls,
     clients,
     clientLimit,
     onClientLimit,
@@ -226,6 +251,13 @@ function startHttpAndGrpc(
     index: () => discovery.baseIndex,
     logger,
   });
+  return {
+    addresses: server.addresses,
+    close(deadlineMs) {
+      polls.endAll();
+      return server.close(deadlineMs);
+    },
+  };
 }
 
 /** Logs, at each start, what the operator of a public service still has to set up. */

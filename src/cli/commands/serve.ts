@@ -65,6 +65,7 @@ export const serve: Command = {
       process.exit(1);
     });
     const serving = await startServing(options, logger, {
+      ownsProcess: true,
       signInLink,
       async diagnoseZone(zone) {
         const doctor = await loadLate(() => import("#tools/doctor/diagnose-zone.ts"));

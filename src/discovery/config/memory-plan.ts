@@ -2,27 +2,18 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { BudgetLimits } from "#lib/limits/memory-budget.ts";
+import type { GuardLimits } from "#lib/limits/memory-guard.ts";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/**
- * The charge for each long-lived thing, in bytes. `test/unit/memory` measures them, and fails if one is too low or
- * much too high.
- */
+/** The fixed charges, in bytes. `test/unit/memory` fails if one is too low. */
 export const SIZES = {
-  /** A socket with its parser, its buffers in the kernel and one request in progress. */
-  connection: 20 * KIB,
-  /** With small requests and responses. Larger ones are charged on top. */
-  tls: 72 * KIB,
-  http2: 12 * KIB,
-  call: 6 * KIB,
-  bridgedRequest: 12 * KIB,
-  pipelinedRequest: 4 * KIB,
-  /** A long poll or a live page. A page is also charged its content. */
-  openResponse: 12 * KIB,
-  /** A v3 watch, which is also charged its keys. */
-  watch: 1 * KIB,
+  /** A socket with its parser and one open request, such as a long poll, a live page or a stream with its watches. */
+  connection: 52 * KIB,
+  tls: 56 * KIB,
+  /** Each further HTTP/2 stream or pipelined request. */
+  stream: 64 * KIB,
   /** A read that waits for the store. */
   read: 8 * KIB,
 } as const;
@@ -35,10 +26,17 @@ const LIVE_SHARE = 0.5;
 const BUDGET_BYTES_MIN = 16 * MIB;
 /** With less memory than this, even the smallest budget does not fit. */
 export const MEMORY_BYTES_MIN = REST_BYTES + BUDGET_BYTES_MIN / LIVE_SHARE;
+/** The guard watches resident memory above this share of the limit. */
+const RESIDENT_SHARE = 0.8;
+/** A low memory limit does not reduce the guard's heap limit below this, because the heap also holds the code. */
+const GUARDED_HEAP_BYTES_MIN = 256 * MIB;
+/** The heap counts as at most this multiple of V8's old generation, so that the guard acts before that is full. */
+const OLD_GENERATION_FACTOR = 1.2;
 
 export interface MemoryPlan {
   /** The memory that the process may use. */
   readonly limitBytes: number;
+  readonly guard: GuardLimits;
   /** The sum of the parts below. */
   readonly budgetBytes: number;
   /** Connections, and all that lives on them. */
@@ -58,12 +56,18 @@ export interface MemoryPlan {
  */
 export function planMemory(
   limitBytes = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-  heapBytes = getHeapStatistics().heap_size_limit,
+  heapBytes = getHeapLimit(),
 ): MemoryPlan {
   const liveBytes = Math.max(BUDGET_BYTES_MIN, Math.min(limitBytes - REST_BYTES, heapBytes) * LIVE_SHARE);
   const sixteenth = Math.floor(liveBytes / 16);
+  const residentBytes = Math.max(limitBytes * RESIDENT_SHARE, REST_BYTES + liveBytes);
   return {
     limitBytes,
+    guard: {
+      heapBytes: Math.min(heapBytes, Math.max(limitBytes - REST_BYTES, GUARDED_HEAP_BYTES_MIN)),
+      // Below the minimum, the service exceeds its limit without any leak.
+      residentBytes: limitBytes < MEMORY_BYTES_MIN ? Number.POSITIVE_INFINITY : residentBytes,
+    },
     budgetBytes: 16 * sixteenth,
     clients: { hardBytes: 12 * sixteenth, roomBytes: 4 * sixteenth, softBytes: 2 * sixteenth, sizes: SIZES },
     tokenCacheBytes: 2 * sixteenth,
@@ -71,4 +75,13 @@ export function planMemory(
     // The limit admits as many again from networks that have few reads in flight.
     readsMax: Math.floor(sixteenth / SIZES.read / 2),
   };
+}
+
+/** V8's own figure includes the young generation, which can be most of it if a flag has made the old one small. */
+function getHeapLimit(): number {
+  const { NODE_OPTIONS = "" } = process.env;
+  const flags = [NODE_OPTIONS, ...process.execArgv].join(" ");
+  const [, oldMib] = /.*--max[-_]old[-_]space[-_]size=(\d+)/.exec(flags) ?? [];
+  const oldBytes = Number(oldMib) * MIB || Number.POSITIVE_INFINITY;
+  return Math.min(getHeapStatistics().heap_size_limit, oldBytes * OLD_GENERATION_FACTOR);
 }

@@ -12,7 +12,7 @@ import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
-import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
+import { MANY_NETWORKS } from "#lib/limits/turn-order.ts";
 import { DNS_HEADER_BYTES, FLAG, RCODE } from "./protocol.ts";
 import { QUERY_BYTES_MAX, readQueryHead } from "./query.ts";
 import { buildEmptyReply, type DnsReply } from "./reply.ts";
@@ -99,7 +99,7 @@ export class UdpQueries {
 
 /** A network without waiting queries has been idle, so its query goes before those of the busy networks. */
 function createIdleLane(): Lane {
-  const lane = new Lane(UDP_CLIENTS);
+  const lane = new Lane(MANY_NETWORKS);
   lane.startsAtFront = true;
   return lane;
 }

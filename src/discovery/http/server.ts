@@ -1,5 +1,6 @@
 /**
- * Serves HTTP/1.1, HTTP/2 and gRPC on every listen address, with limits for untrusted clients and graceful shutdown.
+ * Serves an app and gRPC methods on every listen address. This is the service's interface to the listener, the scheduler
+ * and the gRPC transport, so that routes need to know none of them.
  */
 
 import type { IncomingMessage, RequestListener } from "node:http";
@@ -10,7 +11,7 @@ import { must } from "#lib/assert.ts";
 import { joinHostPort, unmapIpv4 } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
-import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
+import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { GrpcServer } from "#wire/grpc/server.ts";
 import type { Methods } from "#wire/grpc/service.ts";
@@ -21,17 +22,20 @@ import {
   type HttpRejection,
   type HttpRejectionReason,
 } from "#wire/server/http-rejection.ts";
-import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
 import { OpenConnections } from "#wire/server/open-connections.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
-import type { OpenPolls } from "../access/client-limits.ts";
+import {
+  COOKIE_BYTES_MAX,
+  GRPC_REQUEST_BYTES_MAX,
+  HEADER_BYTES_MAX,
+  HEADER_COUNT_MAX,
+  STREAMS_PER_CONNECTION_MAX,
+} from "../config/limits.ts";
 import { type HttpAddress, isExposed } from "../config/serve-flags.ts";
 import type { App } from "./context.ts";
 import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./responses.ts";
 
-/** The size limit of the request line and headers together. */
-const HEADER_BYTES_MAX = 16 * 1024;
-const HEADER_COUNT_MAX = 100;
 const HEADERS_TOO_LARGE = `the request has ${HEADER_COUNT_MAX} headers or more, or its line and headers are longer than ${HEADER_BYTES_MAX} bytes`;
 /** How long a client may take to send a request. */
 export type RequestTimeouts = Pick<ListenerLimits, "headersMs" | "requestMs" | "checkMs">;
@@ -43,10 +47,6 @@ const KEEP_ALIVE_MS = 75_000;
 /** A connection is closed if its response makes no progress for `--wait-timeout` plus this time. */
 const STALLED_MS = 60_000;
 
-/** The largest incoming gRPC message. A registration has a few hundred bytes. */
-const MESSAGE_BYTES_MAX = 64 * 1024;
-/** Concurrent calls and requests per HTTP/2 connection. RFC 9113 §6.5.2 recommends at least 100. */
-const STREAMS_MAX = 100;
 /** Allows the pings that etcd's discovery client sends every 10 s, and detects clients that have vanished. */
 const GRPC_KEEPALIVE = { minTimeMs: 5_000, intervalMs: 60_000, timeoutMs: 20_000 };
 
@@ -59,7 +59,6 @@ export interface HttpServerOptions {
   readonly listen: readonly HttpAddress[];
   /** Needed when an address is https. */
   readonly tls: ServerTls | undefined;
-  readonly polls: OpenPolls;
   readonly budget?: MemoryBudget;
   readonly clients: Pick<
     ClientAddresses,
@@ -80,130 +79,130 @@ export interface HttpServerOptions {
   readonly logger: Logger;
 }
 
-export class HttpServer {
-  readonly #options: HttpServerOptions;
-  readonly #grpc: GrpcServer;
-  readonly #connections: PerClientLimit;
-  readonly #listeners: Listener[] = [];
-  /** Serves the HTTP/2 requests of all addresses. Any listener of the API will do, because they have the same limits. */
-  #apiListener: Listener | undefined;
-  #grpcClosed: Promise<void> | undefined;
-
-  /** @throws EnvironmentError if any address cannot be bound, after closing the others. */
-  static async start(options: HttpServerOptions): Promise<HttpServer> {
-    const server = new HttpServer(options);
-    try {
-      await server.#listen();
-      return server;
-    } catch (error) {
-      await Promise.all(server.#listeners.map((listener) => listener.close(0)));
-      throw error;
-    }
-  }
-
-  constructor(options: HttpServerOptions) {
-    const { timeouts = TIMEOUTS, clients, logger } = options;
-    const requests = new PerClientLimit(options.clientLimit);
-    this.#options = options;
-    this.#connections = new PerClientLimit(options.clientLimit);
-    this.#grpc = new GrpcServer({
-      methods: options.grpcMethods,
-      limits: {
-        receiveBytesMax: MESSAGE_BYTES_MAX,
-        concurrentStreamsMax: STREAMS_MAX,
-        rejectsGzip: true,
-        // The memory budget limits them.
-        bridgedRequestsMax: Number.POSITIVE_INFINITY,
-      },
-      keepalive: GRPC_KEEPALIVE,
-      idle: { beforeFirstMs: timeouts.headersMs, betweenMs: KEEP_ALIVE_MS },
-      getSlots(socket) {
-        const client = clients.getDirectAddress(socket);
-        if (client === undefined) return undefined;
-        return requests.getSlots(client, () => options.onClientLimit("polls", client));
-      },
-      forwardedFor: (call) => clients.getForwardedCallAddress(call),
-      fallback: (socket, client) =>
-        must(this.#apiListener, () => "HTTP/2 arrived before a listener").serveBridged(socket, client),
-      logger,
-    });
-  }
-
+export interface HttpServer {
   /** The bound addresses as URLs, such as `http://127.0.0.1:8087`. */
-  get addresses(): readonly string[] {
-    return this.#listeners.flatMap(({ urls }) => urls);
-  }
+  readonly addresses: readonly string[];
+  /** Stops listening and finishes pending requests. Connections are cut after `deadlineMs`. */
+  close(deadlineMs: number): Promise<void>;
+}
 
-  /** Stops listening, ends the polls and finishes pending requests. Connections are cut after `deadlineMs`. */
-  async close(deadlineMs: number): Promise<void> {
-    const closed = this.#listeners.map((listener) => listener.close(deadlineMs));
-    this.#options.polls.endAll();
-    this.#grpcClosed ??= this.#grpc.close(deadlineMs);
-    await Promise.all([...closed, this.#grpcClosed]);
-  }
+/** @throws EnvironmentError if any address cannot be bound, after closing the others. */
+export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
+  const listeners: Listener[] = [];
+  // Any listener of the API can serve the HTTP/2 requests of all addresses, because they have the same limits.
+  let apiListener: Listener | undefined;
+  const grpc = createGrpcServer(options, () => must(apiListener, () => "HTTP/2 arrived before a listener"));
+  const close = async (deadlineMs: number): Promise<void> => {
+    await Promise.all([...listeners, grpc].map((server) => server.close(deadlineMs)));
+  };
 
-  async #listen(): Promise<void> {
-    const options = this.#options;
-    const { timeouts = TIMEOUTS, waitTimeoutMs, logger } = options;
-    const limits: ListenerLimits = {
-      headerBytesMax: HEADER_BYTES_MAX,
-      headerCountMax: HEADER_COUNT_MAX,
-      connectionsMax: divideConnectionLimit().main,
-      ...timeouts,
-      keepAliveMs: KEEP_ALIVE_MS,
-      stalledMs: waitTimeoutMs + STALLED_MS,
-      readMs: 0,
-      writeMs: 0,
-    };
-    warnIfConnectionLimitLow(logger);
-    const connections = new OpenConnections();
-    const respond = createRequestHandler(options);
-    const redirect = options.redirectApp && createRequestHandler({ ...options, app: options.redirectApp });
+  warnIfConnectionLimitLow(options.logger);
+  const shared = buildListenerOptions(options);
+  const respond = createRequestHandler(options);
+  const redirect = options.redirectApp && createRequestHandler({ ...options, app: options.redirectApp });
+  try {
     for (const { scheme, host, port } of options.listen) {
       const secure = scheme === "https";
-      if (secure && options.tls === undefined) throw new Error("an https address without certificate files");
       const redirects = redirect !== undefined && isExposed({ scheme, host, port });
       const listener = await Listener.open({
+        ...shared,
         address: { host, port },
         // An IPv6 address that is listed with the same port could not be bound otherwise.
         ipv4Only: options.listen.some((other) => other.port === port && other.host.includes(":")),
         namedBy: `--listen-http ${scheme}://${joinHostPort(host, port)}`,
         plain: !secure,
-        tls: secure ? options.tls : undefined,
-        limits,
-        connections,
-        budget: options.budget,
-        admits: (socket) => this.#admit(socket),
-        forwardedFor: (incoming) => options.clients.getForwardedAddress(incoming),
+        tls: secure ? must(options.tls, () => "an https address without certificate files") : undefined,
         onRequest: redirects ? redirect : respond,
-        onHttp2: redirects ? undefined : (socket) => this.#grpc.serve(socket),
-        // gRPC offers only h2. Browsers and curl offer both, and HTTP/1.1 saves their requests the bridge.
-        preferHttp1: true,
+        onHttp2: redirects ? undefined : (socket) => grpc.serve(socket),
         // Hosts in the DNS zone can plant cookies for a public service, and HSTS prevents that only after a browser's
         // first visit.
         checkFirstBytes: secure && options.hsts !== undefined ? rejectExcessCookies : undefined,
-        hostOptional: true,
-        hasSmallBodies: true,
-        buildRejection: (reason) => buildJsonRejection(reason, options.index()),
-        onRejected: (fields) => logger.debug(fields, "TLS handshake failed"),
-        logger,
       });
-      this.#listeners.push(listener);
-      if (!redirects) this.#apiListener ??= listener;
+      listeners.push(listener);
+      if (!redirects) apiListener ??= listener;
     }
+  } catch (error) {
+    await close(0);
+    throw error;
   }
+  let closed: Promise<void> | undefined;
+  return {
+    addresses: listeners.flatMap(({ urls }) => urls),
+    close: (deadlineMs) => (closed ??= close(deadlineMs)),
+  };
+}
 
-  #admit(socket: Socket): boolean {
-    socket.once("close", () => getLane(socket).dropWork());
-    const client = this.#options.clients.getDirectAddress(socket);
-    if (client === undefined) return true;
-    const slots = this.#connections.getSlots(client, () =>
-      this.#options.onClientLimit("connections", client),
-    );
-    if (!slots.take()) return false;
-    socket.once("close", () => slots.release());
-    return true;
-  }
+function createGrpcServer(options: HttpServerOptions, getListener: () => Listener): GrpcServer {
+  const { timeouts = TIMEOUTS, clients, logger } = options;
+  return new GrpcServer({
+    methods: options.grpcMethods,
+    limits: {
+      headerBytesMax: HEADER_BYTES_MAX,
+      receiveBytesMax: GRPC_REQUEST_BYTES_MAX,
+      concurrentStreamsMax: STREAMS_PER_CONNECTION_MAX,
+      rejectsGzip: true,
+      // The memory budget limits them.
+      bridgedRequestsMax: Number.POSITIVE_INFINITY,
+    },
+    keepalive: GRPC_KEEPALIVE,
+    idle: { beforeFirstMs: timeouts.headersMs, betweenMs: KEEP_ALIVE_MS },
+    getSlots: createClientLimit(options, "polls"),
+    forwardedFor: (call) => clients.getForwardedCallAddress(call),
+    fallback: (socket, client) => getListener().serveBridged(socket, client),
+    logger,
+  });
+}
+
+/** Returns the options that the listeners of all addresses share. */
+function buildListenerOptions(
+  options: HttpServerOptions,
+): Partial<ListenerOptions> & Pick<ListenerOptions, "limits" | "onRejected" | "logger"> {
+  const { timeouts = TIMEOUTS, clients, budget, logger } = options;
+  const getSlots = createClientLimit(options, "connections");
+  return {
+    limits: {
+      headerBytesMax: HEADER_BYTES_MAX,
+      headerCountMax: HEADER_COUNT_MAX,
+      connectionsMax: divideConnectionLimit().main,
+      ...timeouts,
+      keepAliveMs: KEEP_ALIVE_MS,
+      stalledMs: options.waitTimeoutMs + STALLED_MS,
+      readMs: 0,
+      writeMs: 0,
+    },
+    connections: new OpenConnections(),
+    budget,
+    admits(socket) {
+      const slots = getSlots(socket);
+      if (slots?.take() === false) return false;
+      socket.once("close", () => {
+        slots?.release();
+        getLane(socket).dropWork();
+      });
+      return true;
+    },
+    isProxy: (socket) => clients.getDirectAddress(socket) === undefined,
+    forwardedFor: (incoming) => clients.getForwardedAddress(incoming),
+    // gRPC offers only h2. Browsers and curl offer both, and HTTP/1.1 saves their requests the bridge.
+    preferHttp1: true,
+    hostOptional: true,
+    hasSmallBodies: true,
+    buildRejection: (reason) => buildJsonRejection(reason, options.index()),
+    onRejected: (fields) => logger.debug(fields, "TLS handshake failed"),
+    logger,
+  };
+}
+
+/** Returns a function that finds a socket's share of `--client-limit`. A trusted proxy has no limit. */
+function createClientLimit(
+  { clients, clientLimit, onClientLimit }: HttpServerOptions,
+  of: "connections" | "polls",
+): (socket: Socket) => ClientSlots | undefined {
+  const limit = new PerClientLimit(clientLimit);
+  return (socket) => {
+    const client = clients.getDirectAddress(socket);
+    return client === undefined ? undefined : limit.getSlots(client, () => onClientLimit(of, client));
+  };
 }
 
 /** Returns a handler that validates the headers and normalises Host before it calls the app. */
@@ -262,12 +261,6 @@ function checkHeaders({
     return { status: 400, cause: "the request has no Host header; HTTP/1.1 requires one" };
   return undefined;
 }
-
-/**
- * This leaves room for the other headers in a request of 16 KiB. Only the cookies count, because otherwise a link with a
- * long URL would sign a visitor out of the whole domain.
- */
-const COOKIE_BYTES_MAX = 10 * 1024;
 
 /**
  * Makes a browser delete cookies that would lock it out. Any website on the same domain can set cookies for our host,

@@ -33,6 +33,11 @@ export class ServiceMetrics {
     "Connections and requests rejected by --client-limit",
     ["of"],
   );
+  readonly guardResets = this.#metrics.counter(
+    "quorate_memory_guard_resets_total",
+    "Times that the memory guard reset the connections of one network, or of all",
+    ["of"],
+  );
   readonly openPages = this.#metrics.gauge("quorate_pages_open", "Browser pages receiving live updates");
   readonly #registrations = this.#metrics.counter("quorate_registrations_total", "Successful registrations", [
     "role",
@@ -53,6 +58,7 @@ export class ServiceMetrics {
   constructor(discovery: Discovery) {
     registerProcessMetrics(this.registry);
     for (const role of ["member", "proxy"]) this.#registrations.inc({ role, repeated: "false" }, 0);
+    for (const scope of ["network", "all"]) this.guardResets.inc({ of: scope }, 0);
     for (const kind of ["connections", "polls"]) this.clientLimitRejections.inc({ of: kind }, 0);
     this.#metrics.computedGauge(
       "quorate_long_polls_open",
@@ -128,7 +134,7 @@ export class ServiceMetrics {
     );
     return this.#metrics.counter(
       "quorate_memory_evictions_total",
-      "Connections and HTTP/2 streams that were closed to stay within the memory budget",
+      "Connections that were reset to stay within the memory budget",
     );
   }
 

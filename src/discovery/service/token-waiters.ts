@@ -2,10 +2,8 @@
 
 import type { Logger } from "pino";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
+import { WAITERS_PER_TOKEN_MAX } from "../config/limits.ts";
 import type { Token } from "../rules/cluster.ts";
-
-/** Enough for the largest cluster, 1,000 members, and all its proxies. Waking a poll takes about 85 µs (measured). */
-const PER_TOKEN_MAX = 2000;
 
 const NONE: readonly never[] = [];
 
@@ -32,9 +30,9 @@ export class TokenWaiters<Waiter extends { readonly token: Token }> {
     const onToken = this.#byToken.get(waiter.token) ?? new Set();
     this.#byToken.set(waiter.token, onToken.add(waiter));
     this.#all.add(waiter);
-    if (onToken.size <= PER_TOKEN_MAX) return;
+    if (onToken.size <= WAITERS_PER_TOKEN_MAX) return;
     this.#warn(
-      { "remote-addr": from, limit: PER_TOKEN_MAX },
+      { "remote-addr": from, limit: WAITERS_PER_TOKEN_MAX },
       "too many long polls or watches; ending an old one for each new one",
     );
     const [oldest = waiter] = onToken;

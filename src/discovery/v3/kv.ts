@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
+import { type ServerCall, waitUntilReady } from "#wire/grpc/service.ts";
 import {
   type PutRequest,
   type PutResponse,
@@ -25,7 +25,14 @@ import type { TokenLookup } from "../service/live-tokens.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import type { StoredRegistration } from "../service/service.ts";
 import { FirstRequests } from "./first-request.ts";
-import { buildV3Header, listPairs, parseTokenRange, parseV3KeyName, toV3KeyValue } from "./keys.ts";
+import {
+  buildV3Header,
+  listPairs,
+  parseTokenRange,
+  parseV3KeyName,
+  type TokenRange,
+  toV3KeyValue,
+} from "./keys.ts";
 import { buildRangeResponse } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
@@ -53,21 +60,28 @@ export class RegistryKv {
     if (range === undefined)
       throw decodeLatin1(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE_TOKEN;
     try {
-      const { discovery, dns } = this.#services;
-      const found: TokenLookup = isSignedToken(range.token)
-        ? { type: "unknown", index: discovery.baseIndex }
-        : await discovery.findInTurn(range.token, call.lane, () => !range.isSingle);
+      const found = await this.#find(range, call);
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
       const hasKeys = found.type === "live" && !isDnsToken(found.cluster);
       if (!hasKeys && isForSize && this.#missing.isFirst(call.remoteAddress)) {
         if (found.type !== "live") rejectMissing(range.token, found);
-        checkNotDnsToken(found.cluster, dns);
+        checkNotDnsToken(found.cluster, this.#services.dns);
       }
       const pairs = hasKeys ? listPairs(found.cluster, range) : [];
       return buildRangeResponse(pairs, request, buildV3Header(found.index));
     } catch (error) {
       throw toDiscoveryRpcError(this.#services, call, error);
     }
+  }
+
+  async #find({ token, isSingle }: TokenRange, call: ServerCall): Promise<TokenLookup> {
+    const { discovery } = this.#services;
+    if (isSignedToken(token)) return { type: "unknown", index: discovery.baseIndex };
+    if (isSingle) return discovery.find(token);
+    // The first read brings this front end up to date. Its result is dropped, because thousands of waiting calls could
+    // each keep their own copy of a large cluster.
+    await discovery.find(token).then(() => waitUntilReady(call));
+    return discovery.find(token, "watched");
   }
 
   async put(request: PutRequest, call: ServerCall): Promise<PutResponse> {

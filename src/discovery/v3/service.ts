@@ -1,8 +1,14 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { USUAL_BYTES } from "#lib/limits/reservation.ts";
-import { bidiStream, type Method, type Methods, type ServerCall, unary } from "#wire/grpc/service.ts";
+import {
+  bidiStream,
+  expectSmallResponse,
+  type Method,
+  type Methods,
+  type ServerCall,
+  unary,
+} from "#wire/grpc/service.ts";
 import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { Health, HealthCheckResponse_ServingStatus } from "#wire/proto/gen/health_pb.ts";
 import {
@@ -16,14 +22,13 @@ import {
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
 import { isKey } from "../access/key-file.ts";
+import { GRPC_REQUEST_FIELDS_MAX } from "../config/limits.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
 import { buildV3Header } from "./keys.ts";
 import { RegistryKv } from "./kv.ts";
 import { UNSUPPORTED_METHOD } from "./rpc-errors.ts";
 import { TokenWatchStream, trackWatches } from "./watch-stream.ts";
 
-/** A real request has a few fields. Decoding thousands of repetitions would make other clients wait. */
-const FIELDS_MAX = 64;
 const UNKNOWN_SERVICE = new RpcError(Code.notFound, "unknown service");
 const UNSUPPORTED: Method = {
   type: "unary",
@@ -38,11 +43,7 @@ export function createV3Methods(services: ProtocolServices): Methods {
   const watches = trackWatches(services.discovery, services.logger);
 
   return new Map<string, Method>([
-    serveUnary(
-      KV.method.range,
-      (request, call) => kv.range(request, call),
-      () => USUAL_BYTES,
-    ),
+    serveUnary(KV.method.range, (request, call) => kv.range(request, call)),
     serveUnary(KV.method.put, (request, call) => kv.put(request, call)),
     [getMethodPath(KV.method.deleteRange), UNSUPPORTED],
     [getMethodPath(KV.method.txn), UNSUPPORTED],
@@ -73,16 +74,15 @@ export function createV3Methods(services: ProtocolServices): Methods {
 function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
   let fields = 0;
   return decodeMessage(schema, bytes, () => {
-    if (++fields > FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
+    if (++fields > GRPC_REQUEST_FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
   });
 }
 
 function serveUnary<I extends DescMessage, O extends DescMessage>(
   method: RpcMethod<I, O>,
   handle: (request: MessageShape<I>, call: ServerCall) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
-  estimateBytes?: () => number,
 ): [path: string, Method] {
   const decode = (bytes: Uint8Array): MessageShape<I> => decodeRequest(method.input, bytes);
   const encode = (response: MessageInitShape<O>): Uint8Array => encodeMessage(method.output, response);
-  return [getMethodPath(method), unary(decode, encode, handle, estimateBytes)];
+  return [getMethodPath(method), unary(decode, encode, handle, expectSmallResponse)];
 }

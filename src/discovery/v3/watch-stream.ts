@@ -6,8 +6,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { USUAL_BYTES } from "#lib/limits/reservation.ts";
-import type { ServerStream } from "#wire/grpc/service.ts";
+import type { PacedStream } from "#wire/grpc/service.ts";
 import { toNumber } from "#wire/proto/codec.ts";
 import { Event_EventType, type EventSchema } from "#wire/proto/gen/kv_pb.ts";
 import {
@@ -18,7 +17,7 @@ import {
   WatchResponseSchema,
 } from "#wire/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { SIZES } from "../config/memory-plan.ts";
+import { WATCHES_PER_STREAM_MAX } from "../config/limits.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { isSignedToken, SIGNED_ONLY } from "../rules/signed/signed-only.ts";
@@ -36,8 +35,6 @@ import {
 } from "./keys.ts";
 import { OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
-/** The maximum number of watches per stream. etcd's discovery client uses one. */
-const PER_STREAM_MAX = 100;
 /** The maximum number of events per message. Each value can have 8 KiB. */
 const EVENTS_MAX = 100;
 /** The interval of progress notifications, the same as in etcd. */
@@ -66,13 +63,11 @@ export function trackWatches(discovery: Pick<Discovery, "onChange">, logger: Log
   return watches;
 }
 
-/** The few values that a watch needs. It must not keep its request, which can take over 500 KB once it is decoded. */
+/** The few values that a watch needs. It must not keep its request, which can take over 100 KB once it is decoded. */
 interface WatchOptions
   extends Pick<WatchCreateRequest, "watchId" | "startRevision" | "progressNotify" | "prevKv"> {
   /** Undefined unless the range is within one token. */
   readonly range: TokenRange | undefined;
-  /** The length of the range's two ends. */
-  readonly keyBytes: number;
   readonly wantsPuts: boolean;
   readonly wantsDeletes: boolean;
 }
@@ -82,26 +77,24 @@ function toWatchOptions(request: WatchCreateRequest): WatchOptions {
   const range = parseTokenRange(request.key, request.rangeEnd);
   const wantsPuts = !filters.includes(WatchCreateRequest_FilterType.NOPUT);
   const wantsDeletes = !filters.includes(WatchCreateRequest_FilterType.NODELETE);
-  const keyBytes = request.key.length + request.rangeEnd.length;
-  return { watchId, startRevision, progressNotify, prevKv, range, keyBytes, wantsPuts, wantsDeletes };
+  return { watchId, startRevision, progressNotify, prevKv, range, wantsPuts, wantsDeletes };
 }
 
 export class TokenWatchStream {
-  readonly #stream: ServerStream<WatchRequest, WatchResponse>;
+  readonly #stream: PacedStream<WatchRequest, WatchResponse>;
   readonly #services: ProtocolServices;
   readonly #allWatches: Watches;
   readonly #watches = new Map<bigint, OpenWatch>();
   #nextId = 0n;
-  /** False while backpressure or the lane holds back events. */
+  /** False while backpressure holds back events. */
   isReading = true;
   #isCreating = false;
-  #hasTurn = false;
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
   #releaseSlot: (() => void) | undefined;
 
   constructor(
-    stream: ServerStream<WatchRequest, WatchResponse>,
+    stream: PacedStream<WatchRequest, WatchResponse>,
     services: ProtocolServices,
     allWatches: Watches,
   ) {
@@ -179,8 +172,8 @@ export class TokenWatchStream {
     const { range } = request;
     if (range === undefined) return this.#rejectWatch(OUTSIDE_TOKEN.message);
     if (isSignedToken(range.token)) return this.#rejectWatch(SIGNED_ONLY);
-    if (this.#watches.size >= PER_STREAM_MAX)
-      return this.#rejectWatch(`etcdserver: more than ${PER_STREAM_MAX} watches on a stream`);
+    if (this.#watches.size >= WATCHES_PER_STREAM_MAX)
+      return this.#rejectWatch(`etcdserver: more than ${WATCHES_PER_STREAM_MAX} watches on a stream`);
     if (this.#watches.has(request.watchId) && request.watchId !== 0n)
       return this.#rejectWatch("mvcc: duplicate watch ID provided on the WatchStream");
     const found = await this.#services.discovery.find(range.token);
@@ -188,7 +181,6 @@ export class TokenWatchStream {
     // The rest of this method must be synchronous, or the watch could miss a change.
     const watch = new OpenWatch(this, this.#assignId(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
-    this.#stream.call.charge?.add(watch.bytes);
     this.send({ watchId: watch.id, created: true });
     this.#allWatches.add(watch, this.#services.clients.getCallAddress(this.#stream.call));
     if (found.type === "live") watch.sendPuts(found.cluster);
@@ -217,27 +209,15 @@ export class TokenWatchStream {
     else this.#stream.pause();
   }
 
-  /** Whether a batch of events should be built now. If not, the watches catch up when the stream drains. */
+  /** Whether the client has room for events that cannot wait. */
   checkRoom(): boolean {
-    if (!this.#stream.checkRoom(USUAL_BYTES)) this.isReading = false;
-    return this.isReading;
+    return this.isReading && this.#stream.checkRoom();
   }
 
-  /**
-   * Whether it is the client's turn in its lane. If not, the watches catch up later, and the first of them is then
-   * guaranteed a turn.
-   */
-  takeTurn(): boolean {
-    const { lane } = this.#stream.call;
-    const hasTurn = this.#hasTurn || lane.takeTurn();
-    this.#hasTurn = false;
-    if (hasTurn) return true;
-    this.isReading = false;
-    lane.runLater(() => {
-      this.#hasTurn = true;
-      this.#onDrain();
-    });
-    return false;
+  /** Whether a batch of events should be built now. If not, the watches catch up when the stream drains. */
+  checkReady(): boolean {
+    this.isReading &&= this.#stream.checkReady();
+    return this.isReading;
   }
 
   catchUp(watch: OpenWatch): void {
@@ -254,7 +234,7 @@ export class TokenWatchStream {
   }
 
   #forget(watch: OpenWatch): void {
-    if (this.#watches.delete(watch.id)) this.#stream.call.charge?.add(-watch.bytes);
+    this.#watches.delete(watch.id);
     this.#allWatches.delete(watch);
   }
 
@@ -270,8 +250,6 @@ class OpenWatch {
   readonly id: bigint;
   readonly token: Token;
   readonly wantsProgress: boolean;
-  /** Its size in the memory budget. */
-  readonly bytes: number;
   /** The newest index of the token that this watch has seen. */
   index: number;
   readonly #stream: TokenWatchStream;
@@ -293,7 +271,6 @@ class OpenWatch {
     this.#range = range;
     this.token = range.token;
     this.#options = request;
-    this.bytes = SIZES.watch + request.keyBytes;
     this.wantsProgress = request.progressNotify;
     this.#next = request.startRevision > 0n ? toNumber(request.startRevision) : revision + 1;
   }
@@ -311,10 +288,10 @@ class OpenWatch {
 
   /** Sends the events that the client has not received yet. */
   sendPuts(cluster: TokenCluster): void {
-    if (!this.#stream.checkRoom()) return;
+    if (!this.#stream.isReading) return;
     const pairs = listPairs(cluster, this.#range, this.#next).toSorted((a, b) => a.revision - b.revision);
     const wanted = this.#options.wantsPuts ? pairs : [];
-    if (wanted.length > 0 && !this.#stream.takeTurn()) return;
+    if (wanted.length > 0 && !this.#stream.checkReady()) return;
     for (let from = 0; from < wanted.length && this.#stream.isReading; from += EVENTS_MAX) {
       const part = wanted.slice(from, from + EVENTS_MAX);
       this.#next = (part.at(-1)?.revision ?? 0) + 1;

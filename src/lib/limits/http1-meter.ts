@@ -56,7 +56,8 @@ export class Http1Meter {
    * Call this after a write. If a lot of output is waiting, it is measured at once, because a single turn of the event
    * loop can write gigabytes.
    */
-  recordWrite(): void {
+  recordWrite(chunk?: unknown): void {
+    if (typeof chunk === "string" || chunk instanceof Uint8Array) this.account.recordWrite(chunk.length);
     if (this.#socket.writableLength >= URGENT_BYTES_MIN) this.#meter.update();
   }
 }
@@ -71,7 +72,7 @@ export class MeteredResponse<Request extends IncomingMessage> extends BaseRespon
     done?: (error: Error | null | undefined) => void,
   ): boolean {
     const hasRoom = super.write(chunk, encoding as BufferEncoding, done);
-    if (this.socket !== null) meters.get(this.socket)?.recordWrite();
+    if (this.socket !== null) meters.get(this.socket)?.recordWrite(chunk);
     return hasRoom;
   }
 
@@ -81,7 +82,7 @@ export class MeteredResponse<Request extends IncomingMessage> extends BaseRespon
     if (meter !== undefined) {
       meter.heldBytes = undefined;
       meter.markConsumed();
-      meter.recordWrite();
+      meter.recordWrite(chunk);
     }
     return this;
   }

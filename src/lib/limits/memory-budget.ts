@@ -1,8 +1,8 @@
 /**
- * One memory budget, across all protocols, for what clients make a server keep. Each connection and each HTTP/2 stream
- * has a charge, which is its measured size. A connection is also charged its debt: the responses that its client has not
- * read, and the requests that it has not finished sending. When the budget is full, the heaviest network gives way, so
- * that a client cannot lock others out by using up the budget.
+ * One memory budget, across all protocols, for what clients make a server keep. Each connection has an account, which is
+ * charged its debt: the responses that its client has not read, and the requests that it has not finished sending. The
+ * service also charges for the connection itself. When the budget is full, the heaviest network gives way, so that a
+ * client cannot lock others out by using up the budget.
  */
 import type { Socket } from "node:net";
 import type { Logger } from "pino";
@@ -13,8 +13,14 @@ import { type Client, identifyClient } from "./client.ts";
 import { FairPool } from "./fair-pool.ts";
 import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
 
-/** The parts of a transport that have a fixed size. `tls` and `http2` come on top of `connection`. */
-export type TransportPart = "connection" | "tls" | "http2" | "call" | "bridgedRequest" | "pipelinedRequest";
+/** What a connection is charged besides its debt, in bytes. */
+export interface ConnectionSizes {
+  /** A connection with one open request. */
+  readonly connection: number;
+  readonly tls: number;
+  /** Each further HTTP/2 stream or pipelined request. */
+  readonly stream: number;
+}
 
 export interface BudgetLimits {
   /** Above this total of debts, stalled connections are closed. */
@@ -23,8 +29,8 @@ export interface BudgetLimits {
   readonly hardBytes: number;
   /** The size of the `ResponseRoom`. Default: half of `hardBytes`. */
   readonly roomBytes?: number;
-  /** The bytes of each part. Without them, only debts are charged. */
-  readonly sizes?: Readonly<Record<TransportPart, number>>;
+  /** Without them, only debts are charged. */
+  readonly sizes?: ConnectionSizes;
 }
 
 const MEBIBYTE = 1024 * 1024;
@@ -70,31 +76,23 @@ const LOW_WATER = 0.75;
 const ROUND_EVICTIONS = 64;
 /**
  * etcd exits if its registration or the poll for its own key is cut off, whereas it repeats a long poll or a watch. A
- * round therefore passes over connections and streams whose latest request is younger than etcd's timeout.
+ * round therefore passes over connections whose latest request is younger than etcd's timeout.
  */
 const YOUNG_MS = 5000;
 /**
- * A round passes over at most this many young charges, and this share of all charges. That is enough for a few
+ * A round passes over at most this many young connections, and this share of all. That is enough for a few
  * bootstraps, but too little to shelter an attacker who keeps all its connections young.
  */
 const SPARED_MAX = 32;
 const SPARED_SHARE_MAX = 0.125;
 
-/** Node reads a TLS connection into buffers that grow to about this size, and never shrink. */
-const TLS_READ_BYTES_MAX = 96 * 1024;
+/** The buffers and tables that TLS and HTTP/2 fill from a connection's input grow to about this size, and never shrink. */
+const INPUT_BYTES_MAX = 96 * 1024;
+
+/** A request with a long URL or large headers counts as this many streams, because Node and hono keep several copies. */
+const LARGE_HEAD_STREAMS = 3;
 
 const accounts = new WeakMap<object, BudgetAccount>();
-const streamCharges = new WeakMap<object, Charge>();
-
-/** Returns the charge of the connection or the HTTP/2 stream that carries a request's socket. */
-export function getCharge(socket: object): Charge | undefined {
-  return accounts.get(socket)?.charge ?? streamCharges.get(socket);
-}
-
-/** Lets `getCharge` find the charge of an HTTP/2 stream by the socket that stands in for the stream. */
-export function assignCharge(socket: object, charge: Charge | undefined): void {
-  if (charge !== undefined) streamCharges.set(socket, charge);
-}
 
 /**
  * Returns a connection's account, or undefined if the connection does not belong to a budget, as is the case between
@@ -107,10 +105,10 @@ export function getBudgetAccount(socket: object): BudgetAccount | undefined {
 export class MemoryBudget {
   readonly room: ResponseRoom;
   readonly sizes: BudgetLimits["sizes"];
-  /** Called with the client's address for each connection or stream that is closed. The default logs a warning. */
+  /** Called with the client's address for each connection that is closed. The default logs a warning. */
   onEvicted: (ip: string, bytes: number, limitBytes: number) => void;
   readonly #limits: BudgetLimits;
-  readonly #charges = new FairPool<Charge>();
+  readonly #charges = new FairPool<BudgetAccount>();
   readonly #accounts = new Set<BudgetAccount>();
   /** The accounts whose debt is not small. */
   readonly #debtors = new Set<BudgetAccount>();
@@ -137,18 +135,18 @@ export class MemoryBudget {
     return this.#charges.weight;
   }
 
+  get accounts(): ReadonlySet<BudgetAccount> {
+    return this.#accounts;
+  }
+
   /** Opens the account of a connection. It closes with the socket. */
   open(socket: Socket): BudgetAccount {
-    const charge = new Charge(this, socket.remoteAddress ?? "", () => {
-      this.#close(account);
-      account.socket.destroy();
-    });
-    const account: BudgetAccount = new BudgetAccount(this, socket, charge);
+    const account = new BudgetAccount(this, socket);
     this.#accounts.add(account);
     this.#timer ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
-    charge.addPart("connection");
-    if (socket.destroyed) this.#close(account);
-    else socket.once("close", () => this.#close(account));
+    this.update(account);
+    if (socket.destroyed) this.close(account);
+    else socket.once("close", () => this.close(account));
     return account;
   }
 
@@ -160,14 +158,15 @@ export class MemoryBudget {
     this.#debtBytes += change;
     if (account.bytes >= SMALL_BYTES) this.#debtors.add(account);
     else this.#debtors.delete(account);
-    account.charge.add(change);
+    this.update(account);
   }
 
-  /** Records the size and the client of a charge. Only charges call this. */
-  update(charge: Charge, isRenewed = false): void {
-    if (charge.bytes === 0) this.#charges.delete(charge);
-    else if (isRenewed || !this.#charges.has(charge)) this.#charges.add(charge, charge.ip, charge.bytes);
-    else this.#charges.resize(charge, charge.bytes);
+  /** Records the charge and the client of an account. Only accounts call this. */
+  update(account: BudgetAccount, isRenewed = false): void {
+    const bytes = this.#accounts.has(account) ? account.chargedBytes : 0;
+    if (bytes === 0) this.#charges.delete(account);
+    else if (isRenewed || !this.#charges.has(account)) this.#charges.add(account, account.ip, bytes);
+    else this.#charges.resize(account, bytes);
     if (this.#isEnforcementDue || this.bytes <= this.#limits.hardBytes) return;
     // The caller may be in the middle of setting up the very thing that has to go.
     this.#isEnforcementDue = true;
@@ -184,7 +183,7 @@ export class MemoryBudget {
     // Some of the recorded bytes may have left since they were measured.
     for (const account of this.#debtors) account.measure();
     this.#isEvicting = true;
-    const spared: Charge[] = [];
+    const spared: BudgetAccount[] = [];
     const sparedMax = Math.min(SPARED_MAX, Math.floor(this.#charges.size * SPARED_SHARE_MAX));
     const youngSince = performance.now() - YOUNG_MS;
     let sparedBytes = 0;
@@ -192,32 +191,31 @@ export class MemoryBudget {
     while (this.#charges.size > 0) {
       if (this.bytes + sparedBytes <= hardBytes * (evictions < ROUND_EVICTIONS ? LOW_WATER : 1)) break;
       const debtor = this.#findLargestDebtor(this.#charges);
-      const charge = debtor ?? getOldest(this.#charges);
-      if (debtor === undefined && charge.renewedAt > youngSince && spared.length < sparedMax) {
-        spared.push(charge);
-        sparedBytes += charge.bytes;
-        this.#charges.delete(charge);
+      const account = debtor ?? getOldest(this.#charges);
+      if (debtor === undefined && account.renewedAt > youngSince && spared.length < sparedMax) {
+        spared.push(account);
+        sparedBytes += account.chargedBytes;
+        this.#charges.delete(account);
       } else {
-        this.#evict(charge, hardBytes);
+        this.#evict(account, hardBytes);
         evictions++;
       }
     }
-    for (const charge of spared) this.update(charge);
+    for (const account of spared) this.update(account);
     this.#isEvicting = false;
   }
 
   /** Returns the connection with the largest debt at the heaviest address, unless all debts there are small. */
-  #findLargestDebtor({ heaviest }: FairPool<Charge>): Charge | undefined {
+  #findLargestDebtor({ heaviest }: FairPool<BudgetAccount>): BudgetAccount | undefined {
     let largest: BudgetAccount | undefined;
     for (const account of this.#debtors)
-      if (account.bytes > (largest?.bytes ?? 0) && heaviest.has(account.charge)) largest = account;
-    return largest?.charge;
+      if (account.bytes > (largest?.bytes ?? 0) && heaviest.has(account)) largest = account;
+    return largest;
   }
 
-  #evict(charge: Charge, limitBytes: number): void {
-    this.onEvicted(unmapIpv4(charge.ip), charge.bytes, limitBytes);
-    charge.release();
-    charge.evict();
+  #evict(account: BudgetAccount, limitBytes: number): void {
+    this.onEvicted(unmapIpv4(account.ip), account.chargedBytes, limitBytes);
+    account.evict();
   }
 
   #getStalledWeight(debtBytes: number): number {
@@ -248,18 +246,18 @@ export class MemoryBudget {
 
   #closeStalled(stalled: readonly BudgetAccount[]): void {
     const { softBytes } = this.#limits;
-    const candidates = new FairPool<Charge>();
-    for (const { charge, bytes } of stalled) candidates.add(charge, charge.ip, bytes);
+    const candidates = new FairPool<BudgetAccount>();
+    for (const account of stalled) candidates.add(account, account.ip, account.bytes);
     while (candidates.size > 0 && this.#debtBytes > softBytes * LOW_WATER) {
-      const charge = this.#findLargestDebtor(candidates) ?? getOldest(candidates);
-      candidates.delete(charge);
-      this.#evict(charge, softBytes);
+      const account = this.#findLargestDebtor(candidates) ?? getOldest(candidates);
+      candidates.delete(account);
+      this.#evict(account, softBytes);
     }
   }
 
-  #close(account: BudgetAccount): void {
+  close(account: BudgetAccount): void {
     account.clear();
-    account.charge.release();
+    this.#charges.delete(account);
     this.#accounts.delete(account);
     if (this.#accounts.size > 0) return;
     clearInterval(this.#timer);
@@ -267,65 +265,9 @@ export class MemoryBudget {
   }
 }
 
-/** Returns the charge of the heaviest address that has gone longest without a new request. */
-function getOldest({ heaviest: [oldest] }: FairPool<Charge>): Charge {
+/** Returns the account of the heaviest address that has gone longest without a new request. */
+function getOldest({ heaviest: [oldest] }: FairPool<BudgetAccount>): BudgetAccount {
   return must(oldest, () => "the pool of charges is empty");
-}
-
-/**
- * The memory that is freed by closing one connection or one HTTP/2 stream. Whatever lives on it, such as a long poll,
- * adds its own size.
- */
-export class Charge {
-  /** The client's address. */
-  ip: string;
-  bytes = 0;
-  /** When the latest request began, as a `performance.now()` value. */
-  renewedAt = performance.now();
-  /** Closes the connection or stream, in a way that makes its client try again. */
-  readonly evict: () => void;
-  readonly #budget: MemoryBudget;
-  readonly #connection: Charge | undefined;
-  #isReleased = false;
-
-  /** @param connection The charge of a stream's connection. */
-  constructor(budget: MemoryBudget, ip: string, evict: () => void, connection?: Charge) {
-    this.#budget = budget;
-    this.ip = ip;
-    this.evict = evict;
-    this.#connection = connection;
-  }
-
-  /** Adds bytes, or takes them off again. Does nothing after `release`. */
-  add(bytes: number): void {
-    if (this.#isReleased || bytes === 0) return;
-    this.bytes += bytes;
-    this.#budget.update(this);
-  }
-
-  /** Adds the size of a part, and returns it. */
-  addPart(part: TransportPart): number {
-    const bytes = this.#budget.sizes?.[part] ?? 0;
-    this.add(bytes);
-    return bytes;
-  }
-
-  /**
-   * Notes that a request has begun. A stream renews its connection too, so the connection outlasts its streams.
-   * @param ip The client behind a trusted proxy. The proxy's connection counts for its latest client, because the proxy
-   * would otherwise be the heaviest network, and all its clients would give way.
-   */
-  renew(ip = this.ip): void {
-    this.ip = ip;
-    this.renewedAt = performance.now();
-    this.#budget.update(this, true);
-    this.#connection?.renew(ip);
-  }
-
-  release(): void {
-    this.add(-this.bytes);
-    this.#isReleased = true;
-  }
 }
 
 /** Measures one part of a connection's debt. The budget's periodic sweep reads it. */
@@ -339,24 +281,33 @@ export interface Meter {
   close(): void;
 }
 
-/** The debt of one connection. */
+/** The memory that is freed by closing one connection. */
 export class BudgetAccount {
   readonly budget: MemoryBudget;
-  readonly charge: Charge;
   socket: Socket;
+  /** The client's address. A trusted proxy's connection counts for its latest client. */
+  ip: string;
+  /** When the latest request began, as a `performance.now()` value. */
+  renewedAt = performance.now();
+  /** The debt. */
   bytes = 0;
   heldBytes = 0;
   /** Each meter's function and its last reading. */
   readonly #readings = new Map<() => number, { bytes: number; readonly takesRoom: boolean }>();
   #transferredBytes = 0;
   #idleSweeps = 0;
-  #tlsReadBytes = 0;
-  #tlsWriteBytes = 0;
+  readonly #tcpSocket: Socket;
+  #isTls = false;
+  #streams = 0;
+  #largestWriteBytes = 0;
+  /** What a proxy's connection has transferred for its earlier clients. */
+  #earlierTrafficBytes = 0;
   #client: Client | undefined;
 
-  constructor(budget: MemoryBudget, socket: Socket, charge: Charge) {
+  constructor(budget: MemoryBudget, socket: Socket) {
     this.budget = budget;
-    this.charge = charge;
+    this.ip = socket.remoteAddress ?? "";
+    this.#tcpSocket = socket;
     this.socket = socket;
     this.attach(socket);
   }
@@ -374,6 +325,65 @@ export class BudgetAccount {
     return this.#client;
   }
 
+  get network(): string {
+    return identifyClient(this.ip).network;
+  }
+
+  get trafficBytes(): number {
+    return getTransferredBytes(this.socket) - this.#earlierTrafficBytes;
+  }
+
+  get chargedBytes(): number {
+    const { sizes } = this.budget;
+    if (sizes === undefined) return this.bytes;
+    const fixedBytes = sizes.connection + Math.max(0, this.#streams - 1) * sizes.stream;
+    // Fixed sizes that also covered large transfers would leave room for too few members.
+    const inputBytes = Math.min(this.socket.bytesRead, INPUT_BYTES_MAX);
+    const tlsBytes = this.#isTls ? sizes.tls + this.#largestWriteBytes : 0;
+    return fixedBytes + inputBytes + tlsBytes + this.bytes;
+  }
+
+  startTls(): void {
+    this.#isTls = true;
+    this.budget.update(this);
+  }
+
+  /** Counts an HTTP/2 stream or a pipelined request that has opened (1) or closed (-1). */
+  countStream(change: 1 | -1, hasLargeHead: boolean): void {
+    this.#streams += hasLargeHead ? change * LARGE_HEAD_STREAMS : change;
+    if (this.budget.sizes !== undefined) this.budget.update(this);
+  }
+
+  /** TLS keeps a buffer the size of the largest write until the connection closes. */
+  recordWrite(bytes: number): void {
+    if (bytes <= this.#largestWriteBytes) return;
+    this.#largestWriteBytes = bytes;
+    this.budget.update(this);
+  }
+
+  /**
+   * Notes that a request has begun.
+   * @param ip The client behind a trusted proxy. Otherwise the proxy would be the heaviest network, and all its clients
+   * would give way.
+   */
+  renew(ip = this.ip): void {
+    if (ip !== this.ip && this.ip !== this.socket.remoteAddress)
+      this.#earlierTrafficBytes = getTransferredBytes(this.socket);
+    this.ip = ip;
+    this.renewedAt = performance.now();
+    this.budget.update(this, true);
+  }
+
+  /** Closes the connection. The service resets it, because the kernel would otherwise keep the unread output. */
+  evict(): void {
+    const { socket } = this;
+    this.budget.close(this);
+    // libuv cannot reset a socket in the middle of its shutdown, and Node would then never close it.
+    const isShuttingDown = socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
+    if (this.budget.sizes === undefined || isShuttingDown) socket.destroy();
+    else this.#tcpSocket.resetAndDestroy();
+  }
+
   /**
    * Adds a meter for one part of the connection's debt.
    * @param read Returns the bytes that are waiting now.
@@ -385,7 +395,6 @@ export class BudgetAccount {
     return {
       update: () => {
         this.#set(read, read());
-        this.#measureTlsBuffers();
         this.budget.enforce();
       },
       close: () => {
@@ -395,27 +404,9 @@ export class BudgetAccount {
     };
   }
 
-  /** Charges an HTTP/2 stream. Returns undefined if the budget counts only debts. */
-  chargeStream(part: TransportPart, evict: () => void): Charge | undefined {
-    if (this.budget.sizes === undefined) return undefined;
-    const charge = new Charge(this.budget, this.socket.remoteAddress ?? "", evict, this.charge);
-    charge.addPart(part);
-    return charge;
-  }
-
   measure(): void {
     for (const read of this.#readings.keys()) this.#set(read, read());
-    this.#measureTlsBuffers();
-  }
-
-  /** Node keeps a buffer the size of a TLS connection's largest write until the connection closes. */
-  #measureTlsBuffers(): void {
-    const { socket } = this;
-    if (this.budget.sizes === undefined || !("encrypted" in socket)) return;
-    const chargedBytes = this.#tlsReadBytes + this.#tlsWriteBytes;
-    this.#tlsReadBytes = Math.min(socket.bytesRead, TLS_READ_BYTES_MAX);
-    this.#tlsWriteBytes = Math.max(socket.writableLength, this.#tlsWriteBytes);
-    this.charge.add(this.#tlsReadBytes + this.#tlsWriteBytes - chargedBytes);
+    this.budget.update(this);
   }
 
   clear(): void {

@@ -9,7 +9,7 @@ import { type Client, identifyClient } from "./client.ts";
 import { LaneUser } from "./lane-queue.ts";
 import { LightClientPriority } from "./light-client-priority.ts";
 import { Overhead } from "./overhead.ts";
-import { type AddressState, TurnOrder } from "./turn-order.ts";
+import { type AddressState, MANY_NETWORKS, TurnOrder } from "./turn-order.ts";
 
 /**
  * A clock in milliseconds that never runs backwards, even if `performance.now()` does. That can happen when other code
@@ -295,12 +295,14 @@ export class Lane extends LaneUser {
 
   /**
    * @param ip The client's IP address, or a name for work that has none.
-   * @param isPeer Keeps the lane's time apart from that of API clients in the same network.
+   * @param role A peer's time is kept apart from that of API clients in the same network. A trusted proxy does not queue
+   * as one network, because all its clients depend on it.
    */
-  constructor(ip: string, isPeer = false) {
+  constructor(ip: string, role?: "peer" | "proxy") {
     super();
     const client = identifyClient(ip);
-    this.#client = isPeer ? { network: `peer ${client.network}`, address: `peer ${client.address}` } : client;
+    const network = role === "proxy" ? MANY_NETWORKS : `peer ${client.network}`;
+    this.#client = role === undefined ? client : { network, address: `${role} ${client.address}` };
   }
 
   /** Runs `work` now if it is this lane's turn, and otherwise later. Either way, the lane's work starts in order. */

@@ -23,15 +23,18 @@ const CREDIT_LANES_MAX = 12;
  * quiet service would have no credit.
  */
 const IDLE_CREDIT_PART = 1 / 500;
-/** The one client for all UDP queries, whose source addresses can be forged. */
-export const UDP_CLIENTS = "udp";
 /**
- * The UDP client stands for many networks, so it does not queue with the others, where it would wait for seconds while
- * they spend their credit. Instead, it earns this part of the time that they use while it waits, and so gets a third.
+ * The shared network, for work whose real network is unknown: UDP queries, whose source addresses can be forged, and a
+ * trusted proxy's connections, until a request names its client.
  */
-const UDP_EARNED_PART = 1 / 2;
-/** The UDP client is never further ahead of its third, or further behind it, than this. */
-const UDP_BALANCE_MS_MAX = 20;
+export const MANY_NETWORKS = "many";
+/**
+ * The shared network does not queue with the others, where it would wait for seconds while they spend their credit.
+ * Instead, it earns this part of the time that they use while it waits, and so gets a third.
+ */
+const SHARED_EARNED_PART = 1 / 2;
+/** The shared network is never further ahead of its third, or further behind it, than this. */
+const SHARED_BALANCE_MS_MAX = 20;
 
 class NetworkState<Lane extends LaneUser> extends FairUser {
   /** The addresses that have waiting work. */
@@ -74,16 +77,16 @@ export class TurnOrder<Lane extends LaneUser> {
   readonly #networks = new Map<string, NetworkState<Lane>>();
   readonly #addresses = new Map<string, AddressState<Lane>>();
   readonly #clock: () => number;
-  /** The UDP client's network, which is never in `#waiting`. */
-  readonly #udp: NetworkState<Lane>;
-  /** The time that the UDP client has earned, less the time that it has used. */
-  #udpBalanceMs = 0;
+  /** The shared network, which is never in `#waiting`. */
+  readonly #shared: NetworkState<Lane>;
+  /** The time that the shared network has earned, less the time that it has used. */
+  #sharedBalanceMs = 0;
   #forgetAtSize = REMEMBERED_MAX;
   #idleSince = 0;
 
   constructor(clock: () => number) {
     this.#clock = clock;
-    this.#udp = new NetworkState(clock());
+    this.#shared = new NetworkState(clock());
   }
 
   /**
@@ -93,15 +96,15 @@ export class TurnOrder<Lane extends LaneUser> {
    */
   get next(): AddressState<Lane> | undefined {
     const queued = this.#waiting.next?.addresses.next;
-    const udp = this.#udp.addresses.next;
-    const first = this.#udpBalanceMs >= 0 ? (udp ?? queued) : (queued ?? udp);
+    const shared = this.#shared.addresses.next;
+    const first = this.#sharedBalanceMs >= 0 ? (shared ?? queued) : (queued ?? shared);
     if (this.waitingNetworks !== 2 || first?.usage.isHeavy !== true) return first;
-    const other = first === udp ? queued : (udp ?? this.#waiting.second?.addresses.next);
+    const other = first === shared ? queued : (shared ?? this.#waiting.second?.addresses.next);
     return other?.usage.isHeavy === false ? other : first;
   }
 
   get waitingNetworks(): number {
-    return this.#waiting.size + this.#udp.addresses.size;
+    return this.#waiting.size + this.#shared.addresses.size;
   }
 
   /** Returns the state of a client's address, which is new if the address has been forgotten. */
@@ -110,8 +113,8 @@ export class TurnOrder<Lane extends LaneUser> {
     if (known !== undefined) return known;
     if (this.#addresses.size >= this.#forgetAtSize) this.#forgetIdle();
     const network =
-      client.network === UDP_CLIENTS
-        ? this.#udp
+      client.network === MANY_NETWORKS
+        ? this.#shared
         : (this.#networks.get(client.network) ?? new NetworkState<Lane>(this.#clock()));
     const address = new AddressState(network, this.#clock());
     this.#networks.set(client.network, network);
@@ -125,7 +128,7 @@ export class TurnOrder<Lane extends LaneUser> {
     if (lane.heapIndex === -1) network.waitingLanes++;
     address.lanes.add(lane);
     network.addresses.add(address);
-    if (network === this.#udp) return;
+    if (network === this.#shared) return;
     if (this.#waiting.size === 0)
       this.#waiting.addCredit((this.#clock() - this.#idleSince) * IDLE_CREDIT_PART);
     this.#waiting.add(network);
@@ -137,7 +140,7 @@ export class TurnOrder<Lane extends LaneUser> {
     if (lane.heapIndex !== -1) network.waitingLanes--;
     address.lanes.remove(lane);
     if (address.lanes.size === 0) network.addresses.remove(address);
-    if (network === this.#udp) return;
+    if (network === this.#shared) return;
     if (network.addresses.size === 0) this.#waiting.remove(network);
     if (this.#waiting.size === 0) this.#idleSince = this.#clock();
   }
@@ -146,14 +149,14 @@ export class TurnOrder<Lane extends LaneUser> {
   charge(address: AddressState<Lane>, ms: number): void {
     const { network } = address;
     network.addresses.charge(address, ms);
-    if (network === this.#udp) {
-      this.#udpBalanceMs = Math.max(this.#udpBalanceMs - ms, -UDP_BALANCE_MS_MAX);
+    if (network === this.#shared) {
+      this.#sharedBalanceMs = Math.max(this.#sharedBalanceMs - ms, -SHARED_BALANCE_MS_MAX);
       return;
     }
     this.#waiting.charge(network, ms);
-    // A debt is also paid off while no query waits, so that the next one is answered at once.
-    const balanceMsMax = this.#udp.addresses.size > 0 ? UDP_BALANCE_MS_MAX : 0;
-    this.#udpBalanceMs = Math.min(this.#udpBalanceMs + ms * UDP_EARNED_PART, balanceMsMax);
+    // A debt is also paid off while none of its work waits, so that the next piece starts at once.
+    const balanceMsMax = this.#shared.addresses.size > 0 ? SHARED_BALANCE_MS_MAX : 0;
+    this.#sharedBalanceMs = Math.min(this.#sharedBalanceMs + ms * SHARED_EARNED_PART, balanceMsMax);
   }
 
   #forgetIdle(): void {

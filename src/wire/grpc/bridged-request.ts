@@ -6,7 +6,7 @@
 
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
-import { assignCharge, type Meter } from "#lib/limits/memory-budget.ts";
+import type { Meter } from "#lib/limits/memory-budget.ts";
 import { Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import { assignLane, getAddressLane, type Lane } from "#lib/limits/scheduler.ts";
 import { type Bridge, BridgeSocket, type BridgeStream } from "./bridge.ts";
@@ -57,8 +57,7 @@ export class BridgedRequest extends Stream implements BridgeStream {
   }
 
   handleOpen(): void {
-    this.startCharge("bridgedRequest");
-    this.charge?.renew(this.#client);
+    this.connection.account?.renew(this.#client);
     this.#isChunking = !this.isRemoteEnded && this.contentLength === undefined;
     this.#bridge.count(this.connection, 1);
     this.#startLater();
@@ -82,7 +81,6 @@ export class BridgedRequest extends Stream implements BridgeStream {
     this.#head = undefined;
     this.#socket = socket;
     if (account !== undefined) this.#meter = Http1Meter.attach(socket, account);
-    assignCharge(socket, this.charge);
     assignLane(socket, this.lane);
     socket.push(formatRequestHead(head, this.#isChunking), "latin1");
     this.#bridge.serve(socket, this.#client);

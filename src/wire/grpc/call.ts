@@ -87,7 +87,6 @@ export class GrpcCall
   }
 
   handleOpen(): void {
-    this.startCharge("call");
     const { rejection, timeoutMs, encoding } = this.grpc;
     if (rejection !== undefined) {
       this.#sendStatus(rejection.code, rejection.message, rejection.httpStatus);
@@ -112,7 +111,7 @@ export class GrpcCall
       this.#host.deadlines.add(this);
       const address = this.#host.forwardedFor?.(this);
       if (address !== undefined) this.lane = getAddressLane(address);
-      this.charge?.renew(address);
+      this.connection.account?.renew(address);
       this.#retrySeconds = this.lane.checkBacklog();
       const { method } = served;
       if (method.type === "bidi_stream" || encoding === "gzip") this.pieceBytesMax = PIECE_BYTES;

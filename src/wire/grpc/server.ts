@@ -26,6 +26,8 @@ export interface GrpcLimits {
   readonly receiveBytesMax: number;
   /** Calls that one connection may have open: `--max-concurrent-streams`. Never more than 65,536. */
   readonly concurrentStreamsMax: number;
+  /** The headers of one request, as HTTP/2 counts them. Default: 64 KiB. */
+  readonly headerBytesMax?: number;
   /** Rejects compressed calls, because one compressed byte can cause a thousand times the usual work. */
   readonly rejectsGzip?: boolean;
   /** Replaces the bridge's limit on the open requests of all connections. */
@@ -88,7 +90,7 @@ export class GrpcServer {
     this.#forwardedFor = options.forwardedFor;
     this.#host = {
       streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
-      headerListBytesMax: HEADER_LIST_BYTES_MAX,
+      headerListBytesMax: limits.headerBytesMax ?? HEADER_LIST_BYTES_MAX,
       keepalive,
       idle,
       open: { streams: 0, streamsMax: ALL_STREAMS_MAX },

@@ -11,7 +11,6 @@
  */
 
 import { RefusedError } from "#lib/errors.ts";
-import type { Charge } from "#lib/limits/memory-budget.ts";
 import { type Reservation, USUAL_BYTES } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { type EncodedMessage, joinPieces } from "../proto/pieces.ts";
@@ -43,8 +42,6 @@ export interface ServerCall {
   onCancel(listener: (reason: RpcError) => void): void;
   /** Absent for a call outside the memory budget, such as one from inside the process. */
   readonly reservation?: Reservation | undefined;
-  /** Takes the size of whatever lives as long as the call. Absent unless the memory budget charges streams. */
-  readonly charge?: Charge | undefined;
   /** Starts a unary response of `length` bytes that is sent in parts. The handler returns the last part. */
   readonly startParts?: ((length: number) => PartWriter) | undefined;
 }
@@ -80,6 +77,19 @@ export interface ServerStream<Request, Response> {
   end(): void;
   /** Sends an error status after all written messages. */
   fail(error: RpcError): void;
+}
+
+/** A stream whose backpressure also covers a busy server. */
+export interface PacedStream<Request, Response> extends ServerStream<Request, Response> {
+  /** Without a size, it checks for an ordinary message. */
+  checkRoom(bytes?: number): boolean;
+  /** Like `checkRoom`, for a message that can also wait while the server is busy with other clients. */
+  checkReady(): boolean;
+}
+
+/** Resolves when the server has time for a call. A handler awaits it between its I/O and building a large response. */
+export function waitUntilReady(call: ServerCall): Promise<void> {
+  return call.lane.nextTurn();
 }
 
 /** A method may return its response synchronously, which is cheaper than a promise. */
@@ -154,6 +164,9 @@ export function unary<Request, Response>(
   };
 }
 
+/** The `estimate` for a public method, where one client's large response must not make the next client wait. */
+export const expectSmallResponse = (): number => USUAL_BYTES;
+
 /** A method with one request and many responses. The stream's `onMessage` listener is never called. */
 export function serverStream<Request, Response>(
   decode: Decode<Request>,
@@ -171,17 +184,20 @@ export function serverStream<Request, Response>(
 export function bidiStream<Request, Response>(
   decode: Decode<Request>,
   encode: Encode<Response>,
-  handler: (stream: ServerStream<Request, Response>) => void,
+  handler: (stream: PacedStream<Request, Response>) => void,
 ): DuplexMethod {
   return { type: "bidi_stream", open: (stream) => handler(new TypedStream(stream, decode, encode)) };
 }
 
 /** Decodes and encodes the messages of a byte stream. */
-class TypedStream<Request, Response> implements ServerStream<Request, Response> {
+class TypedStream<Request, Response> implements PacedStream<Request, Response> {
   readonly call: ServerCall;
   readonly #bytes: ServerStream<Uint8Array, Uint8Array>;
   readonly #decode: Decode<Request>;
   readonly #encode: Encode<Response>;
+  #onDrain: (() => void) | undefined;
+  /** A turn that the stream has waited for stays valid, because the handler may need I/O before it can write. */
+  #hasTurn = false;
 
   constructor(
     bytes: ServerStream<Uint8Array, Uint8Array>,
@@ -218,11 +234,25 @@ class TypedStream<Request, Response> implements ServerStream<Request, Response> 
     return this.#bytes.writeEncoded(message);
   }
 
-  checkRoom(bytes: number): boolean {
+  checkRoom(bytes = USUAL_BYTES): boolean {
     return this.#bytes.checkRoom(bytes);
   }
 
+  checkReady(): boolean {
+    if (!this.checkRoom()) return false;
+    const { lane } = this.call;
+    const hasTurn = this.#hasTurn || lane.takeTurn();
+    this.#hasTurn = false;
+    if (hasTurn) return true;
+    lane.runLater(() => {
+      this.#hasTurn = true;
+      this.#onDrain?.();
+    });
+    return false;
+  }
+
   onDrain(listener: () => void): void {
+    this.#onDrain = listener;
     this.#bytes.onDrain(listener);
   }
 

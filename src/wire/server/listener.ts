@@ -10,7 +10,7 @@ import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import { unmapIpv4 } from "#lib/host-port.ts";
 import { Http1Meter, MeteredResponse } from "#lib/limits/http1-meter.ts";
-import { getBudgetAccount, getCharge, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
+import { getBudgetAccount, type MemoryBudget, type Meter } from "#lib/limits/memory-budget.ts";
 import { assignLane, getAddressLane, getLane, Lane, noteNewConnection } from "#lib/limits/scheduler.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
@@ -19,7 +19,6 @@ import type { ServerTls } from "../pki/tls.ts";
 import { enforceDeadlines } from "./deadlines.ts";
 import { detectProtocol } from "./detect-protocol.ts";
 import { failRequest } from "./fail-request.ts";
-import { chargeRequest } from "./held-request.ts";
 import {
   buildPlainRejection,
   getRejectionReason,
@@ -31,7 +30,7 @@ import {
 import { limitFragments, SMALL_BODIES, STREAMED_BODIES } from "./limit-fragments.ts";
 import { getBoundAddress, type ListenOptions, listen } from "./listen.ts";
 import { OpenConnections } from "./open-connections.ts";
-import { admitPipelined, hasPendingRequest, runInPipelineOrder } from "./pipeline.ts";
+import { admitPipelined, chargeRequest, hasPendingRequest, runInPipelineOrder } from "./pipeline.ts";
 import { getTcpSocket, TlsAcceptor } from "./tls-handshake.ts";
 import { CHOOSES_UPGRADES, serveUpgrades } from "./upgrade.ts";
 
@@ -72,6 +71,8 @@ export interface ListenerOptions extends ListenOptions {
    * process.
    */
   readonly connections?: OpenConnections;
+  /** Whether a connection comes from a trusted proxy, and so stands for many networks. */
+  readonly isProxy?: (socket: Socket) => boolean;
   /** Returns the address of the client behind a trusted proxy, or undefined for a direct request. */
   readonly forwardedFor?: (incoming: IncomingMessage) => string | undefined;
   /** Makes the scheduler account for these connections separately from API clients in the same network. */
@@ -231,7 +232,7 @@ export class Listener {
       socket.destroy();
       return;
     }
-    assignLane(socket, new Lane(socket.remoteAddress ?? "", this.#options.isForPeers));
+    assignLane(socket, this.#createLane(socket));
     this.#sockets.add(socket);
     this.#undetected.add(socket);
     socket.once("close", () => {
@@ -245,6 +246,13 @@ export class Listener {
     const meter = this.#options.budget?.open(socket).addMeter(() => socket.bytesRead, false);
     if (meter !== undefined) this.#handshakeMeters.set(socket, meter);
     this.#detect(socket);
+  }
+
+  #createLane(socket: Socket): Lane {
+    const { isProxy, isForPeers } = this.#options;
+    const ip = socket.remoteAddress ?? "";
+    if (isForPeers === true) return new Lane(ip, "peer");
+    return new Lane(ip, isProxy?.(socket) === true ? "proxy" : undefined);
   }
 
   #makeRoom(newcomer: Socket): void {
@@ -284,7 +292,7 @@ export class Listener {
           // The HTTP parser rejects TLS inside TLS as a malformed request.
           const tls = socket === raw && (protocol === "tls" || !this.#options.plain) ? this.#tls : undefined;
           if (tls !== undefined) {
-            getBudgetAccount(raw)?.charge.addPart("tls");
+            getBudgetAccount(raw)?.startTls();
             return tls.accept(socket);
           }
           this.#undetected.delete(raw);
@@ -331,7 +339,11 @@ export class Listener {
       rejectUnreadRequest(socket, rejection, limits.headersMs);
       return;
     }
-    enforceDeadlines(socket, { ...limits, reading: () => isAwaitingBody(this.#latestRequests.get(socket)) });
+    if (limits.readMs > 0 || limits.writeMs > 0)
+      enforceDeadlines(socket, {
+        ...limits,
+        reading: () => isAwaitingBody(this.#latestRequests.get(socket)),
+      });
     const account = getBudgetAccount(socket);
     if (account !== undefined) Http1Meter.attach(socket, account);
     this.#parseHttp1(socket);
@@ -357,7 +369,7 @@ export class Listener {
   #handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const { hostOptional, onRequest, forwardedFor, logger } = this.#options;
     const client = forwardedFor?.(incoming);
-    getCharge(incoming.socket)?.renew(client);
+    getBudgetAccount(incoming.socket)?.renew(client);
     if (client !== undefined) {
       this.#connections.assign(getTcpSocket(incoming.socket), client);
       assignLane(incoming, getAddressLane(client));

@@ -2,8 +2,10 @@
  * Limits HTTP/1.1 pipelining (RFC 9112 §9.3.2). Like Go, we handle a connection's requests one at a time, so that a
  * read sees the write before it.
  */
-import type { ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
+import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "../grpc/request-head.ts";
 
 /**
  * A connection with more pending requests than this is closed. Pausing it would come too late, because one chunk of
@@ -56,4 +58,22 @@ export function runInPipelineOrder(outgoing: ServerResponse, serve: () => void):
   // Node assigns the socket to one response at a time.
   if (outgoing.socket === null) outgoing.once("socket", serve);
   else serve();
+}
+
+/**
+ * Charges a pipelined or large request to its connection until its response ends. The connection's own meter is not
+ * enough, because it starts again at zero after each response, and a node accepts very large headers.
+ */
+export function chargeRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  const { url = "", rawHeaders, socket } = incoming;
+  const headBytes = url.length + getHeaderListBytes(rawHeaders);
+  const isLarge = headBytes > ORDINARY_HEAD_BYTES;
+  const account = getBudgetAccount(socket);
+  if (account === undefined || (!isLarge && outgoing.socket !== null)) return;
+  const meter = account.addMeter(() => headBytes + incoming.readableLength, false);
+  account.countStream(1, isLarge);
+  outgoing.once("close", () => {
+    meter.close();
+    account.countStream(-1, isLarge);
+  });
 }

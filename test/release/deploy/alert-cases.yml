@@ -192,6 +192,21 @@ tests:
             exp_annotations:
               summary: "a keeps closing connections to free memory: see which networks its log names, or add memory"
 
+  - name: the memory guard of one service has acted once
+    interval: 1m
+    input_series:
+      - series: quorate_memory_guard_resets_total{instance="a", of="network"}
+        values: 0 0 1x20
+      - series: quorate_memory_guard_resets_total{instance="b", of="network"}
+        values: 0x22
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: DiscoveryMemoryGuard
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a }
+            exp_annotations:
+              summary: "a nearly ran out of memory and reset connections: see which network its log names, and report a bug"
+
   - name: one service keeps failing to renew its certificate, and another recovers
     interval: 1m
     input_series:

@@ -1,10 +1,11 @@
 /**
- * The service's memory budget charges each long-lived thing about what it really takes (`SIZES` in
+ * The service's memory budget charges each long-lived thing at least what it really takes (`SIZES` in
  * src/discovery/config/memory-plan.ts). To see the measurements, run this file with `--silent=false`.
  */
 
 import { once } from "node:events";
 import { expect, test } from "vitest";
+import { WATCHES_PER_STREAM_MAX } from "#discovery/config/limits.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
@@ -12,8 +13,15 @@ import { computeMedian } from "#test/support/lab/rig/measure.ts";
 import { message } from "#test/unit/wire/grpc/support/frames.ts";
 import { Watch } from "#wire/proto/gen/rpc_pb.ts";
 import { getMethodPath } from "#wire/proto/rpc-method.ts";
-import { HoldingClient, waitForText } from "./client.ts";
-import { createToken, createWatch, encodeWatch, fillHeaderTables } from "./kinds.ts";
+import { HoldingClient, type HttpRequest, waitForText } from "./client.ts";
+import {
+  createToken,
+  createWatch,
+  encodeWatch,
+  fillHeaderTables,
+  repeatHeaders,
+  repeatParameters,
+} from "./kinds.ts";
 import { startService } from "./servers.ts";
 
 /** Native memory grows in large steps, so a batch must take megabytes. The first batch only warms the service up. */
@@ -21,8 +29,6 @@ const BATCHES = 4;
 const BATCH_SIZE = 200;
 /** The kernel's memory for an idle socket. It counts against a cgroup, but is not part of the process. */
 const KERNEL_SOCKET_BYTES = 4096;
-/** A charge may be higher than one kind's measurement, because it must also cover the largest variant of its part. */
-const OVERCHARGE_MAX = 2.5;
 /** A token has at most 200 live pages. */
 const TOKENS = 20;
 
@@ -40,7 +46,42 @@ const openPage = (client: HoldingClient, token: string): Promise<string> =>
   client.sendHttp1({ path: token, headers: { accept: "text/event-stream" } }, "event: change");
 const encodeTokenWatch = (token: string): Uint8Array => encodeWatch(`/_etcd/registry${token}/members/`);
 
+const PADDING = "X".repeat(15_000);
+/** A request stays in memory for as long as its response is open. */
+const PADDED_REQUESTS: Readonly<Record<string, (path: string) => HttpRequest>> = {
+  "a padded header": (path) => ({ path, headers: { padding: PADDING } }),
+  // Escaping makes each quote three times as long.
+  "a padded URL": (path) => ({ path: `${path}&padding=${PADDING.replaceAll("X", '"')}` }),
+  "a URL that only just counts as ordinary": (path) => ({ path: `${path}&padding=${'"'.repeat(1700)}` }),
+  "a padded body": (path) => ({ path, body: PADDING }),
+  "many headers": (path) => ({ path, headers: repeatHeaders(90) }),
+  "many parameters": (path) => ({ path: path + repeatParameters(990) }),
+};
+
+const PADDED_KINDS = Object.entries(PADDED_REQUESTS).flatMap(([padding, pad]): ChargedKind[] => [
+  {
+    name: `a long poll with ${padding}`,
+    hasSocket: true,
+    hold: (client, token) => client.sendHttp1(pad(`${token}?wait=true`), "HTTP/1.1 200"),
+  },
+  {
+    name: `a long poll over HTTP/2 with ${padding}`,
+    hasSocket: false,
+    hold: (client, token) => client.sendHttp2(pad(`${token}?wait=true`)),
+  },
+  {
+    name: `a live page with ${padding}`,
+    hasSocket: true,
+    hold(client, token) {
+      const request = pad(`${token}?a`);
+      const headers = { ...request.headers, accept: "text/event-stream" };
+      return client.sendHttp1({ ...request, headers }, "event: change");
+    },
+  },
+]);
+
 const KINDS: readonly ChargedKind[] = [
+  ...PADDED_KINDS,
   {
     name: "an idle connection",
     hasSocket: true,
@@ -88,11 +129,11 @@ const KINDS: readonly ChargedKind[] = [
     hold: (client, token) => createWatch(client, encodeTokenWatch(token)),
   },
   {
-    name: "a stream with 20 watches",
+    name: "a stream with all the watches that it may have",
     hasSocket: false,
     async hold(client, token) {
       const stream = client.startCall(getMethodPath(Watch.method.watch), encodeTokenWatch(token));
-      for (let watches = 1; watches < 20; watches++) {
+      for (let watches = 1; watches < WATCHES_PER_STREAM_MAX; watches++) {
         await once(stream, "data");
         stream.write(message(encodeTokenWatch(token)));
       }
@@ -101,17 +142,13 @@ const KINDS: readonly ChargedKind[] = [
   },
 ];
 
-async function readChargedBytes(client: HoldingClient): Promise<number> {
-  const metrics = await client.fetch({ path: "/metrics" });
-  return Number(/^quorate_memory_bytes\{of="used"\} (\d+)/m.exec(metrics)?.[1]);
-}
-
 test.for(KINDS)(
-  "$name is charged about what it takes",
+  "$name is charged at least what it takes",
   async ({ name, isSecure, hasSocket, hold }, context) => {
     context.skip(process.platform !== "linux", "native memory is only measured on Linux");
     const [lab] = openLab(context, nothing);
-    const server = await startService(lab, isSecure === true ? makeAuthority().issue("service") : undefined);
+    const certificate = isSecure === true ? makeAuthority().issue("service") : undefined;
+    const server = await startService(lab, { certificate });
     const client = new HoldingClient(server);
     const tokens: string[] = [];
     while (tokens.length < TOKENS) tokens.push(await createToken(client));
@@ -121,14 +158,13 @@ test.for(KINDS)(
     for (let n = 0; taken.length < BATCHES; ) {
       for (let left = BATCH_SIZE; left > 0; left--) await hold(client, tokens[n++ % TOKENS] ?? "");
       taken.push(await server.measureBytes("with native memory"));
-      charged.push(await readChargedBytes(client));
+      charged.push(await client.readMetric('quorate_memory_bytes{of="used"}'));
     }
     const takenBytes = getMedianGrowth(taken) + (hasSocket ? KERNEL_SOCKET_BYTES : 0);
     const chargedBytes = getMedianGrowth(charged);
     console.log(`| ${name} | ${takenBytes} taken | ${chargedBytes} charged |`);
     expect(client.countClosed(), "closed by the service").toBe(0);
     expect(chargedBytes).toBeGreaterThan(takenBytes);
-    expect(chargedBytes).toBeLessThan(OVERCHARGE_MAX * takenBytes);
   },
 );
 

@@ -17,7 +17,7 @@ export interface HttpRequest {
   readonly body?: string;
 }
 
-/** The service allows 100 streams on a connection. */
+/** The streams on one connection, unless the server allows fewer. */
 const SESSION_STREAMS = 50;
 
 export class HoldingClient {
@@ -80,6 +80,12 @@ export class HoldingClient {
     return response;
   }
 
+  /** @param series A metric's name with its labels. */
+  async readMetric(series: string): Promise<number> {
+    const lines = (await this.fetch({ path: "/metrics" })).split("\n");
+    return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
+  }
+
   async sendHttp2({ method = "GET", path, headers, body }: HttpRequest): Promise<void> {
     const stream = this.#openStream({ ":method": method, ":path": path, ...headers });
     stream.end(body);
@@ -108,7 +114,7 @@ export class HoldingClient {
   }
 
   #openStream(headers: Headers): ClientHttp2Stream {
-    if (this.#session === undefined || this.#streams++ % SESSION_STREAMS === 0) {
+    if (this.#streams++ % (this.server.streamsMax ?? SESSION_STREAMS) === 0 || this.#session === undefined) {
       this.#session = connectHttp2("http://localhost", { createConnection: () => this.connect() });
       this.#session.on("error", () => undefined);
     }

@@ -40,8 +40,9 @@ export interface Kind {
 }
 
 const KB = 1000;
-/** These nearly fill the service's limits on the head of a request and on a body or message. */
+/** These nearly fill the service's limits on the head of a request, on a gRPC message and on a body. */
 const SERVICE_HEAD = 15 * KB;
+const SERVICE_MESSAGE = 16 * KB;
 const SERVICE_BODY = 65 * KB;
 /** The node accepts more, but this is enough to see. */
 const NODE_BYTES = 100 * KB;
@@ -51,10 +52,10 @@ const GRPC_HEAD = 60 * KB;
 const fill = (length: number): string => "X".repeat(length);
 const toBase64 = (text: string): string => Buffer.from(text).toString("base64");
 const toHexId = (n: number): string => n.toString(16).padStart(16, "a");
-const repeatParameters = (count: number): string =>
+export const repeatParameters = (count: number): string =>
   Array.from({ length: count }, (_, n) => `&p${n}=v${n}`).join("");
 
-function repeatHeaders(count: number): Headers {
+export function repeatHeaders(count: number): Headers {
   return Object.fromEntries(Array.from({ length: count }, (_, n) => [`x-${n}`, `v${n}`]));
 }
 
@@ -175,43 +176,15 @@ const SERVICE_KINDS: readonly Kind[] = [
     prepare(client) {
       const key = "/_etcd/registry/token/members/";
       const large = encodeWatch(key + fill(990), { rangeEnd: Buffer.from(`${key}Y${fill(990)}`) });
-      const filters = Array.from({ length: SERVICE_BODY }, () => 1 as const);
+      const filters = Array.from({ length: SERVICE_MESSAGE }, () => 1 as const);
       return {
         plain: () => createWatch(client, encodeWatch(key)),
         large: () => createWatch(client, large),
-        padded: () => createWatch(client, padMessage(encodeWatch(key), SERVICE_BODY)),
+        padded: () => createWatch(client, padMessage(encodeWatch(key), SERVICE_MESSAGE)),
         repetitive: () => createWatch(client, encodeWatch(key, { filters })),
-        "padded header": () => createWatch(client, encodeWatch(key), { padding: fill(GRPC_HEAD) }),
-        "repetitive headers": () => createWatch(client, encodeWatch(key), repeatHeaders(1400)),
+        "padded header": () => createWatch(client, encodeWatch(key), { padding: fill(SERVICE_HEAD) }),
+        "repetitive headers": () => createWatch(client, encodeWatch(key), repeatHeaders(350)),
       };
-    },
-  },
-  {
-    name: "long poll over HTTP/1.1",
-    keptBytesMax: 25 * KB,
-    async prepare(client) {
-      const path = `${await createToken(client)}?wait=true`;
-      return varyGet((request) => client.sendHttp1(request, "HTTP/1.1 200"), { path }, SERVICE_HEAD);
-    },
-  },
-  {
-    name: "long poll over HTTP/2",
-    keptBytesMax: 25 * KB,
-    async prepare(client) {
-      const path = `${await createToken(client)}?wait=true`;
-      return varyGet((request) => client.sendHttp2(request), { path }, SERVICE_HEAD);
-    },
-  },
-  {
-    name: "live page",
-    keptBytesMax: 25 * KB,
-    async prepare(client) {
-      // A token has at most 200 live pages.
-      const tokens = [await createToken(client), await createToken(client), await createToken(client)];
-      let pages = 0;
-      const send = ({ path, ...rest }: HttpRequest): Promise<unknown> =>
-        client.sendHttp1({ ...rest, path: `${tokens[pages++ % tokens.length]}${path}` }, "event: change");
-      return varyGet(send, { path: "?a", headers: { accept: "text/event-stream" } }, SERVICE_HEAD);
     },
   },
   {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
 import { openOperatorTls } from "#agent/api/port-tls.ts";
 import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Issued } from "#test/support/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
@@ -22,21 +23,39 @@ export interface Server {
   readonly port: number;
   /** The port for DNS, or an agent's status port. */
   readonly otherPort: number;
+  readonly streamsMax?: number;
   readonly tls?: ConnectionOptions;
   /** Returns the memory that is in use after a garbage collection. Default: the heap and the buffers. */
   readonly measureBytes: (scope?: "with native memory") => Promise<number>;
 }
 
 /** Starts quorate with the probe, and waits until it logs `ready`. */
-async function run(lab: Lab, args: readonly string[], ready: RegExp): Promise<Server["measureBytes"]> {
+async function run(
+  lab: Lab,
+  args: readonly string[],
+  ready: RegExp,
+  moreNodeFlags: readonly string[] = [],
+): Promise<Server["measureBytes"]> {
   const nodeFlags = ["--expose-gc", "--no-flush-bytecode", "--single-threaded-gc", "--import", PROBE];
-  const helper = new Helper<Probe>(lab, `quorate ${args[0]}`, [...nodeFlags, MAIN, ...args]);
+  const helper = new Helper<Probe>(lab, `quorate ${args[0]}`, [
+    ...nodeFlags,
+    ...moreNodeFlags,
+    MAIN,
+    ...args,
+  ]);
   await helper.program.waitForOutput(ready);
   return (scope) => helper.call("measure", scope);
 }
 
+interface ServiceOptions {
+  readonly certificate?: Issued | undefined;
+  readonly memoryMib?: number;
+  readonly nodeFlags?: readonly string[];
+}
+
 /** The test's own address is a trusted proxy, so that X-Forwarded-For counts. */
-export async function startService(lab: Lab, certificate?: Issued): Promise<Server> {
+export async function startService(lab: Lab, options: ServiceOptions = {}): Promise<Server> {
+  const { certificate, memoryMib = 2048, nodeFlags } = options;
   const [port, otherPort] = [await getFreePort(), await getFreePort()];
   const args = [
     "serve",
@@ -49,10 +68,16 @@ export async function startService(lab: Lab, certificate?: Issued): Promise<Serv
     "--trust-proxy=127.0.0.1",
     "--rate-limit=0",
     "--client-limit=0",
-    "--memory-limit=2048",
+    `--memory-limit=${memoryMib}`,
   ];
-  const measureBytes = await run(lab, args, /ready to serve discovery requests/);
-  return { measureBytes, port, otherPort, ...(certificate && { tls: { rejectUnauthorized: false } }) };
+  const measureBytes = await run(lab, args, /ready to serve discovery requests/, nodeFlags);
+  return {
+    measureBytes,
+    port,
+    otherPort,
+    streamsMax: STREAMS_PER_CONNECTION_MAX,
+    ...(certificate && { tls: { rejectUnauthorized: false } }),
+  };
 }
 
 async function buildNodeFlags(port: number, scheme = "http"): Promise<string[]> {

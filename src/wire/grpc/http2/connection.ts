@@ -108,7 +108,6 @@ export class Http2Connection implements FrameContext, StreamHost {
     this.keepalive = new Keepalive(host.keepalive, now);
     this.budget = new ReceiveBudget();
     this.account = getBudgetAccount(socket);
-    this.account?.charge.addPart("http2");
     this.#meter = this.account?.addMeter(
       () =>
         this.sender.queuedBytes +
@@ -152,6 +151,7 @@ export class Http2Connection implements FrameContext, StreamHost {
       stream.headBytes = head.bytes;
       this.#headBytes += head.bytes;
     }
+    this.account?.countStream(1, stream.headBytes > 0);
     return stream;
   }
 
@@ -160,7 +160,7 @@ export class Http2Connection implements FrameContext, StreamHost {
     stream.isClosed = true;
     this.streams.delete(stream);
     this.#headBytes -= stream.headBytes;
-    stream.charge?.release();
+    this.account?.countStream(-1, stream.headBytes > 0);
     this.sender.forget(stream);
     if (stream.heldBytes > 0) stream.release(stream.heldBytes);
     if (mayStillReceive) this.streams.remember(stream.id);
@@ -278,6 +278,7 @@ export class Http2Connection implements FrameContext, StreamHost {
         sender.pump();
         // Only one write is in flight, because each keeps a whole slab, even if the client's window allows just one byte.
         if (socket.writableLength > 0) break;
+        this.account?.recordWrite(sender.output.pendingBytes);
         sender.output.flush(socket, this.#onWritten);
       } while (sender.output.pendingBytes > 0 || (sender.canPump && this.#maySendMore()));
     } catch (error) {

@@ -51,7 +51,7 @@ export class FrameHandler implements FrameSink {
   hasSettings = false;
   readonly #context: FrameContext;
   readonly #heads: HeadCache;
-  readonly #block = new HeaderBlock();
+  readonly #block: HeaderBlock;
   /** The stream of the current DATA frame, or undefined if its bytes are discarded. */
   #dataStream: Stream | undefined;
   #isDataEmpty = false;
@@ -59,6 +59,8 @@ export class FrameHandler implements FrameSink {
 
   constructor(context: FrameContext) {
     this.#context = context;
+    // A block that is somewhat too large is still read, so that its client gets status 431.
+    this.#block = new HeaderBlock(2 * context.headerListBytesMax);
     this.#heads = new HeadCache(context.headerListBytesMax);
   }
 

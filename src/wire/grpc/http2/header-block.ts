@@ -4,8 +4,7 @@
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import { ConnectionError, FrameFlag, Http2ErrorCode } from "./http2.ts";
 
-/** A block with more compressed bytes or more frames than these closes the connection. */
-const BLOCK_BYTES_MAX = 131_072;
+/** A block with more frames than this closes the connection. */
 const FRAMES_MAX = 64;
 /** The size of the priority fields, which are skipped (RFC 9113 §5.3.2). */
 const PRIORITY_BYTES = 5;
@@ -16,6 +15,12 @@ export class HeaderBlock {
   endsStream = false;
   #fragments: Uint8Array[] = [];
   #bytes = 0;
+  readonly #bytesMax: number;
+
+  /** @param bytesMax A block with more compressed bytes closes the connection. */
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
 
   /** While a block is open, only its CONTINUATION frames may arrive. */
   get isOpen(): boolean {
@@ -52,7 +57,7 @@ export class HeaderBlock {
     }
     this.#fragments.push(new Uint8Array(payload));
     this.#bytes += payload.length;
-    if (this.#bytes > BLOCK_BYTES_MAX || this.#fragments.length > FRAMES_MAX) {
+    if (this.#bytes > this.#bytesMax || this.#fragments.length > FRAMES_MAX) {
       throw new ConnectionError(Http2ErrorCode.enhanceYourCalm, "a header block is too long");
     }
     if ((flags & FrameFlag.endHeaders) === 0) return undefined;

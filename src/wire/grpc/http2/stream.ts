@@ -1,7 +1,7 @@
 /** The base class of HTTP/2 streams: flow-control windows, buffered bytes and state. */
 
 import type { Socket } from "node:net";
-import type { BudgetAccount, Charge, TransportPart } from "#lib/limits/memory-budget.ts";
+import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { ClientIdentity } from "./client-identity.ts";
 import { Http2ErrorCode, INITIAL_WINDOW } from "./http2.ts";
@@ -41,8 +41,6 @@ export abstract class Stream implements OutStream {
   /** Set if a few bytes of the body can cause much work, so that reading can stop inside a frame. */
   pieceBytesMax: number | undefined;
   readonly contentLength: number | undefined;
-  /** Undefined unless the server's memory budget charges streams. */
-  charge: Charge | undefined;
 
   constructor(connection: StreamHost, id: number, contentLength: number | undefined) {
     this.connection = connection;
@@ -81,18 +79,6 @@ export abstract class Stream implements OutStream {
     this.connection.sender.resetStream(this.id, code);
     this.connection.remove(this, true);
     this.connection.scheduleFlush();
-  }
-
-  /** Charges the stream to the memory budget until it closes. */
-  protected startCharge(part: TransportPart): void {
-    this.charge = this.connection.account?.chargeStream(part, () => this.evict());
-  }
-
-  /** Frees the stream's memory at once. gRPC clients resume a watch after INTERNAL_ERROR, but not after CANCEL. */
-  protected evict(): void {
-    if (this.isClosed) return;
-    this.reset(Http2ErrorCode.internalError);
-    this.handleAbort();
   }
 
   /** Counts buffered body bytes. @returns false if they exceed the budget, in which case the stream has been reset. */

@@ -2,7 +2,7 @@
 import { request as httpRequest } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, test } from "vitest";
-import { HttpServer } from "#discovery/http/server.ts";
+import { startHttpServer } from "#discovery/http/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -352,14 +352,13 @@ test("when one of several listen addresses fails, none is left open", async () =
   const harness = await openServer();
   const port = await getFreePort();
   await expect(
-    HttpServer.start({
+    startHttpServer({
       app: harness.app,
       listen: [
         { scheme: "http", host: "127.0.0.1", port },
         { scheme: "http", host: "127.0.0.1", port: harness.port },
       ],
       tls: undefined,
-      polls: harness.polls,
       clients: harness.clients,
       clientLimit: 0,
       onClientLimit: () => undefined,

@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { HttpBindings } from "@hono/node-server";
 import { onTestFinished } from "vitest";
-import { HttpServer } from "#discovery/http/server.ts";
+import { type HttpServer, type HttpServerOptions, startHttpServer } from "#discovery/http/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { ServerTls } from "#wire/pki/tls.ts";
@@ -21,7 +21,7 @@ export interface ServerHarness extends Harness {
 
 export async function openServer(
   options: HarnessOptions = {},
-  listen: Partial<Parameters<typeof HttpServer.start>[0]> & { readonly tls?: ServerTls } = {},
+  listen: Partial<HttpServerOptions> & { readonly tls?: ServerTls } = {},
 ): Promise<ServerHarness> {
   const harness = await openHarness(options);
   let latest: Socket | undefined;
@@ -29,10 +29,9 @@ export async function openServer(
     latest = (env as HttpBindings).incoming.socket;
     return harness.app.fetch(request, env, context);
   };
-  const server = await HttpServer.start({
+  const { addresses, close } = await startHttpServer({
     app: { fetch },
     listen: [{ scheme: listen.tls === undefined ? "http" : "https", host: "127.0.0.1", port: 0 }],
-    polls: harness.polls,
     clients: harness.clients,
     clientLimit: options.clientLimit ?? 0,
     onClientLimit: () => undefined,
@@ -43,6 +42,13 @@ export async function openServer(
     tls: undefined,
     ...listen,
   });
+  const server: HttpServer = {
+    addresses,
+    close(deadlineMs) {
+      harness.polls.endAll();
+      return close(deadlineMs);
+    },
+  };
   onTestFinished(() => server.close(1000));
   const url = server.addresses[0] ?? "";
   const port = Number(new URL(url).port);

@@ -386,13 +386,13 @@ describe("a v3 watch", () => {
     expect(events(v3, await early.next())[0]).toMatch(selectByStore({ sqlite: /=3@6$/, etcd: /=3@2$/ }));
   });
 
-  test("is rejected if its stream already has 100 watches", async () => {
+  test("is rejected if its stream already has 4 watches", async () => {
     const v3 = await openV3Harness();
     const watching = v3.client.watch();
-    for (let n = 0; n <= 100; n++) watching.send({ case: "createRequest", value: members(v3) });
-    for (let n = 0; n < 100; n++) expect(await watching.next()).toMatchObject({ canceled: false });
+    for (let n = 0; n <= 4; n++) watching.send({ case: "createRequest", value: members(v3) });
+    for (let n = 0; n < 4; n++) expect(await watching.next()).toMatchObject({ canceled: false });
     expect(await watching.next()).toMatchObject({
-      cancelReason: "etcdserver: more than 100 watches on a stream",
+      cancelReason: "etcdserver: more than 4 watches on a stream",
     });
   });
 

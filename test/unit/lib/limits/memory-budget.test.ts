@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { getBudgetAccount, getCharge, MemoryBudget } from "#lib/limits/memory-budget.ts";
+import { getBudgetAccount, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
@@ -27,6 +27,10 @@ class SlowConnection extends EventEmitter {
       .open(this as never)
       .addMeter(() => this.megabytes * MB)
       .update();
+  }
+
+  resetAndDestroy(): void {
+    this.destroy();
   }
 
   destroy(): void {
@@ -125,7 +129,7 @@ test("while a client that holds less is waiting, a trickling download loses its 
 });
 
 describe("with sizes for connections", () => {
-  const sizes = { connection: MB, tls: 0, http2: 0, call: 0, bridgedRequest: 0, pipelinedRequest: 0 };
+  const sizes = { connection: MB, tls: 0, stream: 0 };
   beforeEach(() => {
     budget = new MemoryBudget({ softBytes: 10 * MB, hardBytes: 100 * MB, sizes }, silentLogger);
   });
@@ -137,7 +141,7 @@ describe("with sizes for connections", () => {
   test("an address loses the connections that have gone longest without a request", () => {
     const all = openMany(100, () => "192.0.2.1");
     vi.advanceTimersByTime(6000);
-    getCharge(all[0] ?? {})?.renew();
+    getBudgetAccount(all[0] ?? {})?.renew();
     all.push(new SlowConnection("192.0.2.1", 0));
     expect(listClosed(all)).toEqual(Array.from({ length: 26 }, (_, at) => at + 1));
   });
@@ -158,13 +162,21 @@ describe("with sizes for connections", () => {
   });
 
   test("a TLS connection stays charged for its largest write", () => {
-    const socket = Object.assign(new SlowConnection("192.0.2.1", 0), {
-      encrypted: true,
-      writableLength: 3 * MB,
-    });
-    getBudgetAccount(socket)?.measure();
-    socket.writableLength = 0;
-    getBudgetAccount(socket)?.measure();
+    const account = getBudgetAccount(new SlowConnection("192.0.2.1", 0));
+    account?.startTls();
+    account?.recordWrite(3 * MB);
+    account?.recordWrite(1);
     expect(budget.bytes).toBe(4 * MB);
+  });
+
+  test("a proxy's client is not blamed for the traffic of the connection's earlier clients", () => {
+    const socket = new SlowConnection("10.0.0.1", 0);
+    const account = getBudgetAccount(socket);
+    socket.bytesRead = MB;
+    account?.renew("198.51.100.1");
+    expect([account?.network, account?.trafficBytes]).toEqual(["198.51.100.0/24", MB]);
+    account?.renew("192.0.2.1");
+    socket.bytesRead += 100;
+    expect([account?.network, account?.trafficBytes]).toEqual(["192.0.2.0/24", 100]);
   });
 });

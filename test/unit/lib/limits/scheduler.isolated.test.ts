@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { getAddressLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
-import { UDP_CLIENTS } from "#lib/limits/turn-order.ts";
+import { getAddressLane, getLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
+import { MANY_NETWORKS } from "#lib/limits/turn-order.ts";
 import { openListener } from "#test/unit/wire/server/open-listener.ts";
 
 let now = 0;
@@ -69,7 +69,7 @@ test.for([
 
 test.for([
   { name: "a neighbour", lane: () => new Lane("203.0.113.2"), greedy: () => "203.0.113.1" },
-  { name: "a peer", lane: () => new Lane("192.0.2.1", true), greedy: (n: number) => `192.0.2.${n}` },
+  { name: "a peer", lane: () => new Lane("192.0.2.1", "peer"), greedy: (n: number) => `192.0.2.${n}` },
 ])("$name does not wait for the backlog of clients in its network", async ({ lane, greedy }) => {
   const log: string[] = [];
   for (let n = 0; n < 50; n++)
@@ -277,9 +277,9 @@ test("UDP queries get about a third of the time, however many networks are busy"
       });
   };
   for (let n = 0; n < 50; n++) fill(`172.17.${n}.1`);
-  fill(UDP_CLIENTS);
+  fill(MANY_NETWORKS);
   await idle();
-  expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
+  expect(log.slice(0, 900).filter((name) => name === MANY_NETWORKS).length / 900).toBeCloseTo(1 / 3, 1);
 });
 
 test("UDP queries get their third while fifty networks spend the credit that they have saved", async () => {
@@ -292,13 +292,13 @@ test("UDP queries get their third while fifty networks spend the credit that the
         log.push(ip);
       });
   };
-  submit(UDP_CLIENTS, 400);
+  submit(MANY_NETWORKS, 400);
   await idle();
   log.length = 0;
   for (let n = 0; n < 50; n++) submit(`172.23.${n}.1`, 20);
-  submit(UDP_CLIENTS, 400);
+  submit(MANY_NETWORKS, 400);
   await idle();
-  expect(log.slice(0, 900).filter((name) => name === UDP_CLIENTS).length / 900).toBeCloseTo(1 / 3, 1);
+  expect(log.slice(0, 900).filter((name) => name === MANY_NETWORKS).length / 900).toBeCloseTo(1 / 3, 1);
 });
 
 test("a new network does the work of a whole bootstrap ahead of fifty busy networks", async () => {
@@ -345,7 +345,7 @@ test("UDP queries that begin a flood do not hold back a bootstrap with their lar
   await idle();
   log.length = 0;
   for (let n = 0; n < 1000; n++) submit(new Lane(`172.21.${n % 50}.1`), "flood", 1);
-  submit(new Lane(UDP_CLIENTS), "udp", 500);
+  submit(new Lane(MANY_NETWORKS), "udp", 500);
   submit(new Lane(newAddress()), "new", 9);
   await idle();
   expect(log.lastIndexOf("new")).toBeLessThan(30);
@@ -452,6 +452,30 @@ test("behind a proxy, a client with seconds of waiting work gets 429 and its nei
   expect(rejected.status).toBe(429);
   expect(Number(rejected.headers.get("retry-after"))).toBeGreaterThan(2);
   expect((await fetch(`${url}/${newAddress()}`)).status).toBe(200);
+});
+
+test("a trusted proxy's connections do not queue as one network beside 200 of its clients", async () => {
+  const connected = Promise.withResolvers<Lane>();
+  const { port } = await openListener({
+    isProxy: () => true,
+    onRequest(incoming, outgoing) {
+      connected.resolve(getLane(incoming.socket));
+      outgoing.end();
+    },
+  });
+  await fetch(`http://127.0.0.1:${port}`);
+  const log: string[] = [];
+  const submit = (lane: Lane, name: string, count: number): void => {
+    for (let n = 0; n < count; n++)
+      lane.runLater(() => {
+        now += 1;
+        log.push(name);
+      });
+  };
+  submit(await connected.promise, "proxy", 400);
+  for (let n = 0; n < 200; n++) submit(getAddressLane(`172.24.${n}.1`), "client", 5);
+  await idle();
+  expect(log.slice(0, 900).filter((name) => name === "proxy").length / 900).toBeCloseTo(1 / 3, 1);
 });
 
 test("a closed connection's lane drops its waiting work, but still settles its promises", async () => {
