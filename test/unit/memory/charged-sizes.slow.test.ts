@@ -37,6 +37,8 @@ interface ChargedKind {
   readonly isSecure?: boolean;
   /** Whether each one has a connection of its own. */
   readonly hasSocket: boolean;
+  /** Replaces BATCH_SIZE if that many would fill the budget. */
+  readonly batchSize?: number;
   readonly hold: (client: HoldingClient, token: string) => Promise<unknown>;
 }
 
@@ -106,6 +108,7 @@ const KINDS: readonly ChargedKind[] = [
   },
   {
     name: "a long poll with 30 requests behind it",
+    batchSize: 50,
     hasSocket: true,
     hold(client, token) {
       const socket = client.connect();
@@ -144,7 +147,7 @@ const KINDS: readonly ChargedKind[] = [
 
 test.for(KINDS)(
   "$name is charged at least what it takes",
-  async ({ name, isSecure, hasSocket, hold }, context) => {
+  async ({ name, isSecure, hasSocket, batchSize = BATCH_SIZE, hold }, context) => {
     context.skip(process.platform !== "linux", "native memory is only measured on Linux");
     const [lab] = openLab(context, nothing);
     const certificate = isSecure === true ? makeAuthority().issue("service") : undefined;
@@ -156,12 +159,12 @@ test.for(KINDS)(
     const taken: number[] = [];
     const charged: number[] = [];
     for (let n = 0; taken.length < BATCHES; ) {
-      for (let left = BATCH_SIZE; left > 0; left--) await hold(client, tokens[n++ % TOKENS] ?? "");
+      for (let left = batchSize; left > 0; left--) await hold(client, tokens[n++ % TOKENS] ?? "");
       taken.push(await server.measureBytes("with native memory"));
       charged.push(await client.readMetric('quorate_memory_bytes{of="used"}'));
     }
-    const takenBytes = getMedianGrowth(taken) + (hasSocket ? KERNEL_SOCKET_BYTES : 0);
-    const chargedBytes = getMedianGrowth(charged);
+    const takenBytes = getMedianGrowth(taken, batchSize) + (hasSocket ? KERNEL_SOCKET_BYTES : 0);
+    const chargedBytes = getMedianGrowth(charged, batchSize);
     console.log(`| ${name} | ${takenBytes} taken | ${chargedBytes} charged |`);
     expect(client.countClosed(), "closed by the service").toBe(0);
     expect(chargedBytes).toBeGreaterThan(takenBytes);
@@ -169,7 +172,7 @@ test.for(KINDS)(
 );
 
 /** Returns the growth for each thing in the median batch. */
-function getMedianGrowth(totals: readonly number[]): number {
+function getMedianGrowth(totals: readonly number[], batchSize: number): number {
   const growths = totals.slice(1).map((total, at) => total - (totals[at] ?? 0));
-  return Math.round(computeMedian(growths) / BATCH_SIZE);
+  return Math.round(computeMedian(growths) / batchSize);
 }
