@@ -2,6 +2,7 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { encode } from "dns-packet";
+import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { data, HELLO, headers, httpHeaders, message, settings } from "#test/unit/wire/grpc/support/frames.ts";
 import { Setting } from "#wire/grpc/http2/http2.ts";
@@ -26,7 +27,9 @@ export function encodeGrpcCalls(count: number, method: string, payload: Uint8Arr
 /** Returns as many requests as the service allows on one HTTP/2 connection. */
 export function encodeGets(path: string): Buffer {
   const list = httpHeaders("GET", path);
-  return Buffer.concat(Array.from({ length: 100 }, (_, at) => headers(2 * at + 1, list, true)));
+  return Buffer.concat(
+    Array.from({ length: STREAMS_PER_CONNECTION_MAX }, (_, at) => headers(2 * at + 1, list, true)),
+  );
 }
 
 export function toFolderRange(folder: string): { key: Buffer; rangeEnd: Buffer } {

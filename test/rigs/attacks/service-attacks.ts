@@ -2,6 +2,7 @@
 
 import { createSocket } from "node:dgram";
 import type { Socket } from "node:net";
+import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { HELLO } from "#test/unit/wire/grpc/support/frames.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
@@ -29,6 +30,7 @@ import {
   repeat,
   resetRapidly,
   runEvery,
+  send,
   sendAndHold,
   sendOk,
 } from "./traffic.ts";
@@ -66,7 +68,7 @@ export const SERVICE_ATTACKS: Attacks = {
     target: "service",
     async start(victim) {
       const requests = encodeGets(`/${await createLargeToken(victim.port)}`);
-      sendAndHold(http2(victim), 50, encodeUnread(requests));
+      sendAndHold(http2(victim), 200, encodeUnread(requests));
     },
   },
   "abandoned-http2-polls": {
@@ -163,10 +165,15 @@ export async function register(
   await sendOk({ port, method: "PUT", path: `/${token}/${id}`, headers: FORM }, `value=${value}`);
 }
 
+/** Registers large members, but only as many as fit if the service is public. */
 export async function createLargeToken(port: number, members = 32): Promise<string> {
   const token = await createToken(port, 9);
-  for (let member = 1; member <= members; member++)
-    await register(port, token, String(member), formatLargeMember(member));
+  for (let member = 1; member <= members; member++) {
+    const request = { port, method: "PUT", path: `/${token}/${member}`, headers: FORM };
+    const { status, body } = await send(request, `value=${formatLargeMember(member)}`);
+    if (status === 403 && member > 1) break;
+    if (status !== 201) throw new Error(`${request.path}: ${status} ${body}`);
+  }
   return token;
 }
 
@@ -195,5 +202,9 @@ function sendAndLeave(port: Port, connections: number, frames: Buffer, idleMs: n
 /** Opens watches on the whole history of a large token, and reads none of it. */
 async function watchLargeToken({ port }: Victim, to: Port = port): Promise<void> {
   const members = toMembersRange(await createLargeToken(port));
-  sendAndHold(to, 50, encodeUnread(encodeWatchCalls(100, { ...members, startRevision: 1n })));
+  sendAndHold(
+    to,
+    200,
+    encodeUnread(encodeWatchCalls(STREAMS_PER_CONNECTION_MAX, { ...members, startRevision: 1n })),
+  );
 }

@@ -203,7 +203,10 @@ class PublicSoak {
       return;
     }
     const evictions = await this.#site.readMetric("quorate_memory_evictions_total");
-    console.log(`It closed ${evictions} connections and streams to stay within its memory budget.`);
+    console.log(`It closed ${evictions} connections to stay within its memory budget.`);
+    const guardResets = await this.#site.readMetric("quorate_memory_guard_resets_total");
+    if (guardResets > 0) this.#fail(`the memory guard had to act ${guardResets} times`);
+    else console.log("The memory guard never had to act.");
     if (evictions === 0 && memoryLimit > 0)
       this.#fail("the attack did not fill the memory budget; lower --memory-limit");
   }

@@ -3,6 +3,8 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { isIPv6, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
+import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
 import { must } from "#lib/assert.ts";
 import { frame, HELLO } from "#test/unit/wire/grpc/support/frames.ts";
@@ -21,6 +23,7 @@ import {
 } from "../requests.ts";
 import { ATTACKER_NETWORKS, ATTACKER_SOCKETS_MAX, HOST, pickAttackerAddress } from "./addresses.ts";
 import { type AttackerClient, getServiceAddress } from "./attacker-client.ts";
+import { buildFrameFloods, openWindowByteByByte, sendFrameFlood } from "./http2-floods.ts";
 
 export interface Tactic {
   readonly perSecond: number;
@@ -32,7 +35,8 @@ export interface Tactic {
 /** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
 const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
-const LARGE_MEMBERS = 32;
+/** As many as fit into a public token. */
+const LARGE_MEMBERS = 7;
 /** Enough tokens to get past the limits for each token. */
 const IDLE_TOKENS_MAX = 100;
 /** The sockets of all tactics but the long polls. */
@@ -103,6 +107,19 @@ function holdHttp2(client: AttackerClient, ...frames: readonly Buffer[]): Promis
   });
 }
 
+/** Fills a token, watches it without reading, and deletes it. The service must not keep the token for those watches. */
+async function deleteWatchedToken(client: AttackerClient): Promise<void> {
+  const from = pickFounder();
+  const token = await createToken(client, from, 1);
+  if (token === undefined) return;
+  for (let member = 0; member < LARGE_MEMBERS; member++) await register(client, from, token);
+  const watch = { ...toMembersRange(token), startRevision: 1n, prevKv: true };
+  const closed = holdHttp2(client, NO_WINDOW, encodeWatchCalls(2, watch));
+  await pause(1000);
+  if ((await client.send(from, `DELETE /${token}`)) !== undefined) client.count("deleted");
+  await closed;
+}
+
 /** Creates the tokens that make requests expensive, and returns the tactics by name. */
 export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Record<string, Tactic>>> {
   const shared: string[] = [];
@@ -138,7 +155,23 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
       keepRequesting(client, socket, "http", buildHttpRequest(route, "", { Host: HOST, ...headers })),
     );
 
+  const frameFloods = Object.entries(buildFrameFloods()).map(([name, flood]): [string, Tactic] => [
+    `${name} flood`,
+    {
+      perSecond: 0.1,
+      openMax: 5,
+      act: (client) => client.hold(pickAddress(), "h2", (socket) => sendFrameFlood(socket, flood)),
+    },
+  ]);
+
   return {
+    ...Object.fromEntries(frameFloods),
+    "windows of one byte": {
+      perSecond: 2,
+      openMax: 8,
+      act: (client) => client.hold(pickAddress(), "h2", (socket) => void openWindowByteByByte(socket)),
+    },
+    "watches of deleted tokens": { perSecond: 3, openMax: 200, act: deleteWatchedToken },
     "large bootstraps": {
       perSecond: 50,
       openMax: 200,
@@ -243,8 +276,8 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
       openMax: Math.min(20_000, ATTACKER_SOCKETS_MAX - OTHER_SOCKETS),
       act: (client) => holdRequest(client, "http/1.1", `GET /${pick(idle)}?wait=true&recursive=true`),
     },
-    "100 long polls over HTTP/2": {
-      perSecond: 3,
+    "long polls over HTTP/2": {
+      perSecond: 20,
       openMax: 200,
       act: (client) => holdHttp2(client, encodeGets(`/${pick(idle)}?wait=true&recursive=true`)),
     },
@@ -265,7 +298,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
         }),
     },
     "slow readers over HTTP/2": {
-      perSecond: 0.5,
+      perSecond: 5,
       openMax: 100,
       act: (client) => holdHttp2(client, NO_WINDOW, encodeGets(`/${large}`)),
     },
@@ -291,10 +324,11 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
       openMax: 2100,
       act: (client) => holdRequest(client, "http/1.1", `GET /${pick(shared)}`, EVENTS.headers),
     },
-    "connections with 100 watches": {
+    "connections full of watches": {
       perSecond: 10,
       openMax: 1100,
-      act: (client) => holdHttp2(client, encodeWatchCalls(100, toMembersRange(pick(idle)))),
+      act: (client) =>
+        holdHttp2(client, encodeWatchCalls(STREAMS_PER_CONNECTION_MAX, toMembersRange(pick(idle)))),
     },
     "DNS over TCP": {
       perSecond: 60,
