@@ -6,6 +6,7 @@ import { prepareTactics } from "./tactics.ts";
 
 const BYTES_PER_SECOND = 1_000_000;
 const TICK_MS = 20;
+const HEAD_START_SECONDS = 40;
 /** After a stall, the attacker makes up for at most this much time. */
 const CATCH_UP_SECONDS = 0.25;
 
@@ -41,7 +42,10 @@ export async function sendTactics(): Promise<() => string> {
     lastSeconds = seconds;
     allowedBytes = Math.min(allowedBytes + passed * BYTES_PER_SECOND, sentBytes + BYTES_PER_SECOND);
     if (sentBytes > allowedBytes) return;
-    for (const run of runs)
+    const started = runs.filter(
+      ({ tactic }) => seconds >= HEAD_START_SECONDS || tactic.hasHeadStart === true,
+    );
+    for (const run of started)
       for (run.due += passed * run.tactic.perSecond; run.due >= 1; run.due--) {
         if (run.open >= run.tactic.openMax) continue;
         run.peak = Math.max(run.peak, ++run.open);

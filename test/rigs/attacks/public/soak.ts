@@ -5,7 +5,7 @@ import { setTimeout as timer } from "node:timers/promises";
 import { inspect } from "node:util";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
-import { type EtcdBinaries, etcd35, etcd36, requireBoth } from "#test/support/lab/binaries.ts";
+import { type EtcdBinaries, etcd35, etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { computeMedian, summarizeLatency } from "#test/support/lab/rig/measure.ts";
@@ -18,6 +18,7 @@ import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
+const V3_ETCD = etcd37.type === "found" ? etcd37 : etcd36;
 const BOOT_INTERVAL_MS = 10_000;
 /**
  * Replacements are spaced out, because a network that keeps the service busy loses its priority over the attacker's
@@ -76,7 +77,7 @@ class PublicSoak {
     this.#site = site;
     this.#users = new Users(lab, site.hub, etcd);
     const v2 = { protocol: "v2", etcd } as const;
-    this.#bootstraps = etcd36.type === "found" ? [v2, { protocol: "v3", etcd: etcd36.value }] : [v2];
+    this.#bootstraps = V3_ETCD.type === "found" ? [v2, { protocol: "v3", etcd: V3_ETCD.value }] : [v2];
   }
 
   /** @throws Error if a check has failed. */
@@ -88,7 +89,7 @@ class PublicSoak {
     console.log(
       `The service has --store ${store}, --storage-limit ${storageLimit}, ${memory} and ${SERVICE_FILES_MAX} open files.`,
     );
-    if (etcd36.type === "missing") console.log(`No member uses v3 discovery, because ${etcd36.reason}.`);
+    if (V3_ETCD.type === "missing") console.log(`No member uses v3 discovery, because ${V3_ETCD.reason}.`);
     for (const users of [this.#users, control]) {
       await users?.foundSignedCluster();
       // etcd rejects member changes in a cluster's first seconds, which would inflate the base line.

@@ -29,6 +29,8 @@ export interface Tactic {
   readonly perSecond: number;
   /** The most calls of `act` that may be unfinished. Most are a little above one of the service's limits. */
   readonly openMax: number;
+  /** Starts before the others, because it needs long connections, which a full memory budget would reset. */
+  readonly hasHeadStart?: boolean;
   readonly act: (client: AttackerClient) => Promise<unknown>;
 }
 
@@ -160,6 +162,7 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     {
       perSecond: 0.1,
       openMax: 5,
+      hasHeadStart: true,
       act: (client) => client.hold(pickAddress(), "h2", (socket) => sendFrameFlood(socket, flood)),
     },
   ]);
@@ -169,9 +172,10 @@ export async function prepareTactics(setup: AttackerClient): Promise<Readonly<Re
     "windows of one byte": {
       perSecond: 2,
       openMax: 8,
+      hasHeadStart: true,
       act: (client) => client.hold(pickAddress(), "h2", (socket) => void openWindowByteByByte(socket)),
     },
-    "watches of deleted tokens": { perSecond: 3, openMax: 200, act: deleteWatchedToken },
+    "watches of deleted tokens": { perSecond: 3, openMax: 200, hasHeadStart: true, act: deleteWatchedToken },
     "large bootstraps": {
       perSecond: 50,
       openMax: 200,
