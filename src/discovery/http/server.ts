@@ -83,7 +83,7 @@ export interface HttpServer {
   /** The bound addresses as URLs, such as `http://127.0.0.1:8087`. */
   readonly addresses: readonly string[];
   /** Stops listening and finishes pending requests. Connections are cut after `deadlineMs`. */
-  close(deadlineMs: number): Promise<void>;
+  readonly close: (deadlineMs: number) => Promise<void>;
 }
 
 /** @throws EnvironmentError if any address cannot be bound, after closing the others. */
