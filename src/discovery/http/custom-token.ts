@@ -54,7 +54,7 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
       );
     })
     .get("/*", async (c) => {
-      const query = parseEtcdParameters(READ_MEMBER_PARAMETERS, getQueryParameters(c));
+      const query = await parseReadQuery(c);
       // A founder polls the path of its PUT, and must get its response even if the registry cannot be read.
       const { token, key: id } = selectWrittenKey(c);
       const mayConfirm = isPoll(c, query) && isMemberId(id);
@@ -78,7 +78,20 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
       if (key === "_config" || key === "_config/size") return rejectSizeChange(c);
       return deleteMember(services, c, key);
     })
-    .all(rejectOtherMethod);
+    .all(async (c) => {
+      if (c.req.method !== "OPTIONS") await selectExistingKey(c);
+      return rejectOtherMethod(c);
+    });
+}
+
+async function parseReadQuery(c: HttpContext): Promise<v.InferOutput<typeof READ_MEMBER_PARAMETERS>> {
+  try {
+    return parseEtcdParameters(READ_MEMBER_PARAMETERS, getQueryParameters(c));
+  } catch (error) {
+    // The error needs its token's index.
+    await selectExistingKey(c);
+    throw error;
+  }
 }
 
 export const CUSTOM_SIZE_PARAMETERS = v.object({
