@@ -87,9 +87,15 @@ export interface PacedStream<Request, Response> extends ServerStream<Request, Re
   checkReady(): boolean;
 }
 
-/** Resolves when the server has time for a call. A handler awaits it between its I/O and building a large response. */
+/**
+ * Resolves when the server has time for a call. A handler awaits it between its I/O and building a large response.
+ * @throws RpcError as soon as the call is cancelled, because the waiting handler would keep its connection in memory.
+ */
 export function waitUntilReady(call: ServerCall): Promise<void> {
-  return call.lane.nextTurn();
+  return new Promise((resolve, reject) => {
+    call.onCancel(reject);
+    if (!call.isCanceled) call.lane.runLater(resolve);
+  });
 }
 
 /** A method may return its response synchronously, which is cheaper than a promise. */
