@@ -38,7 +38,7 @@ export class EventStreams {
     c.header("Vary", "Accept");
     // nginx would otherwise hold events back until its buffer is full.
     c.header("X-Accel-Buffering", "no");
-    return streamSSE(c, async (stream) => {
+    const response = streamSSE(c, async (stream) => {
       const ended = Promise.withResolvers<void>();
       let unsent: Promise<void> | undefined;
       const notify = (): void => {
@@ -57,6 +57,10 @@ export class EventStreams {
       cleanUp();
       unsubscribe();
     });
+    // Leave these to Node. hono's values are wrong for HTTP/1.0, and keep an HTTP/2 stream open after its last event.
+    response.headers.delete("Connection");
+    response.headers.delete("Transfer-Encoding");
+    return response;
   }
 
   /** Updates the open pages of a topic, if there are any. */

@@ -142,6 +142,15 @@ test("a live page gets each change over HTTP/2", async () => {
   await expect.poll(() => text).toMatch(/\n\nevent: change\n/);
 });
 
+test("a live page's stream ends when the service ends the page, so that the browser reconnects", async () => {
+  const { client, createToken, polls } = await open();
+  const page = client.send("GET", await createToken(), undefined, { accept: "text/event-stream" });
+  await page.headers;
+  polls.endAll();
+  await expect.poll(() => page.stream.closed).toBe(true);
+  expect(await page.answer).toMatchObject({ status: 200, resetCode: 0 });
+});
+
 test("Host can replace :authority, OPTIONS * gets 204, and CONNECT gets 405", async () => {
   const { client, connect } = await open();
   const wire = await connect();
