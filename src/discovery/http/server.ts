@@ -37,6 +37,9 @@ import type { App } from "./context.ts";
 import { formatV2ErrorBody, JSON_TYPE, type V2RejectionName, v2Error } from "./responses.ts";
 
 const HEADERS_TOO_LARGE = `the request has ${HEADER_COUNT_MAX} headers or more, or its line and headers are longer than ${HEADER_BYTES_MAX} bytes`;
+const INVALID_URL = "the request's target and host do not form a valid URL";
+/** A web Request cannot have such a URL, and RFC 9110 §4.2.4 forbids it. */
+const URL_WITH_USER = /^https?:\/+[^/?#]*@/i;
 /** How long a client may take to send a request. */
 export type RequestTimeouts = Pick<ListenerLimits, "headersMs" | "requestMs" | "checkMs">;
 
@@ -212,8 +215,7 @@ function createRequestHandler(options: HttpServerOptions): RequestListener {
   const isBehindBalancer = options.tls === undefined;
   const listener = getRequestListener(app.fetch, {
     // This handles an invalid request target or Host header, before routing.
-    errorHandler: () =>
-      v2Error("invalidField", "the request's target and host do not form a valid URL", options.index()),
+    errorHandler: () => v2Error("invalidField", INVALID_URL, options.index()),
   });
   return (incoming, outgoing) => {
     const problem = checkHeaders(incoming);
@@ -242,11 +244,13 @@ function createRequestHandler(options: HttpServerOptions): RequestListener {
   };
 }
 
-/** Returns an error if the request has too many headers, or not exactly one Host header (RFC 9112 §3.2). */
+/** Returns an error if the request has a user in its URL, too many headers, or not exactly one Host header (RFC 9112 §3.2). */
 function checkHeaders({
+  url = "",
   rawHeaders,
   httpVersion,
 }: IncomingMessage): { status: number; cause: string } | undefined {
+  if (URL_WITH_USER.test(url)) return { status: 400, cause: INVALID_URL };
   // Older versions of Node hide the headers beyond the limit instead of rejecting them, so a client could push out the
   // X-Forwarded-For that a proxy has appended.
   if (rawHeaders.length >= HEADER_COUNT_MAX * 2) return { status: 431, cause: HEADERS_TOO_LARGE };

@@ -157,6 +157,7 @@ test.each([
   ["GET /x HTTP/1.1\r\nHost: q/../x\r\n\r\n", "400 Bad Request", NO_URL],
   ["GET \\x HTTP/1.1\r\nHost: q\r\n\r\n", "400 Bad Request", NOT_HTTP],
   ["GET http://[ HTTP/1.1\r\nHost: q\r\n\r\n", "400 Bad Request", NO_URL],
+  ["DELETE http://user:password@q/x HTTP/1.1\r\nHost: q\r\n\r\n", "400 Bad Request", NO_URL],
   ["nonsense\r\n\r\n", "400 Bad Request", NOT_HTTP],
   ["GET /x HTTP/9.9\r\nHost: q\r\n\r\n", "400 Bad Request", NOT_HTTP],
   ["POST /new HTTP/1.1\r\nHost: q\r\nContent-Length: x\r\n\r\n", "400 Bad Request", NOT_HTTP],
