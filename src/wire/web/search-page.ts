@@ -23,6 +23,7 @@ const EXCERPT_LEAD = 60;
 
 export class SearchPage {
   #index: Promise<SearchIndex> | undefined;
+  #isBuilt = false;
   #expiry: NodeJS.Timeout | undefined;
 
   /**
@@ -45,14 +46,17 @@ export class SearchPage {
   }
 
   async #find(query: string, lane: Lane): Promise<SearchHit[]> {
+    const wasBuilt = this.#isBuilt;
     this.#index ??= SearchIndex.build(getDocuments());
     const index = await this.#index;
+    this.#isBuilt = true;
     this.#expiry ??= setTimeout(() => {
       this.#index = undefined;
+      this.#isBuilt = false;
     }, INDEX_IDLE_MS).unref();
     this.#expiry.refresh();
     // Wait for the client's turn, because all searches that were waiting for the index resume at the same moment.
-    await lane.nextTurn();
+    if (!wasBuilt) await lane.nextTurn();
     return index.find(query);
   }
 }

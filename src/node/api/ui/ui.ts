@@ -17,6 +17,7 @@ import { findAsset } from "#wire/web/assets.ts";
 import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#wire/web/components.ts";
 import { EventStreams } from "#wire/web/event-stream.ts";
 import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
+import { limitWaiting } from "#wire/web/limit-waiting.ts";
 import {
   errorPage,
   getRelativeRoot,
@@ -140,7 +141,7 @@ export class Ui {
       return asset === undefined ? c.notFound() : new Response(asset.body, { headers: asset.headers });
     });
     const documentation = new LazyDocumentation(this.#links, UI_PREFIX);
-    app.get("/ui/docs/*", (c) => documentation.respond(c.req.url, c.env.incoming));
+    app.get("/ui/docs/*", limitWaiting(), (c) => documentation.respond(c.req.url, c.env.incoming));
     app.notFound((c) =>
       this.#sendPage(c, notFoundPage(getRelativeRoot(c.req.url, UI_PREFIX)), { status: 404 }),
     );
