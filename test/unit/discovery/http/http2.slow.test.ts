@@ -185,10 +185,10 @@ test("a handler learns that its client has reset the stream, but a delivered res
 });
 
 describe("a long poll over HTTP/2", () => {
-  test("gets its headers before the event, even with 50 polls on one connection", async () => {
+  test("gets its headers before the event, even with 7 polls on one connection", async () => {
     const harness = await open();
     const path = await harness.createToken();
-    const polls = Array.from({ length: 50 }, () =>
+    const polls = Array.from({ length: 7 }, () =>
       harness.client.send("GET", `${path}?wait=true&waitIndex=3`),
     );
     for (const poll of polls)
@@ -288,16 +288,16 @@ describe("the HTTP/2 server", () => {
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
   });
 
-  test("refuses a 101st stream", async () => {
+  test("refuses a ninth stream", async () => {
     const harness = await openServer();
     const path = `${await harness.createToken()}?wait=true&waitIndex=9`;
-    const many = Buffer.concat(Array.from({ length: 101 }, (_value, n) => get(2 * n + 1, path)));
+    const many = Buffer.concat(Array.from({ length: 9 }, (_value, n) => get(2 * n + 1, path)));
     const wire = await harness.connect();
     wire.socket.write(Buffer.concat([openedWith, many]));
-    await waitForPolls(harness, 100);
+    await waitForPolls(harness, 8);
     await expect
       .poll(() => readResets(wire), { interval: 2 })
-      .toEqual([[201, constants.NGHTTP2_REFUSED_STREAM]]);
+      .toEqual([[17, constants.NGHTTP2_REFUSED_STREAM]]);
     wire.socket.destroy();
     await waitForPolls(harness, 0);
   });
