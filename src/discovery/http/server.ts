@@ -147,6 +147,7 @@ function createGrpcServer(options: HttpServerOptions, getListener: () => Listene
       // The memory budget limits them.
       bridgedRequestsMax: Number.POSITIVE_INFINITY,
     },
+    headersTooLargeText: HEADERS_TOO_LARGE,
     keepalive: GRPC_KEEPALIVE,
     idle: { beforeFirstMs: timeouts.headersMs, betweenMs: KEEP_ALIVE_MS },
     getSlots: createClientLimit(options, "polls"),

@@ -44,6 +44,8 @@ export interface GrpcServerOptions {
   readonly getSlots?: (socket: Socket) => ClientSlots | undefined;
   /** Returns the address of the client behind a trusted proxy, or undefined for a direct request. */
   readonly forwardedFor?: (call: Pick<ServerCall, "remoteAddress" | "metadataAll">) => string | undefined;
+  /** The body of the response to a request that exceeds `headerBytesMax`. By default, it has none. */
+  readonly headersTooLargeText?: string;
   /** Handles HTTP/2 requests that are not gRPC. */
   readonly fallback: Fallback;
   /** Called once for each method. */
@@ -69,6 +71,7 @@ export class GrpcServer {
   readonly #calls: CallHost;
   readonly #bridge: Bridge;
   readonly #forwardedFor: GrpcServerOptions["forwardedFor"];
+  readonly #headersTooLargeText: string | undefined;
   readonly #host: ConnectionHost;
   readonly #tickMs: number;
   #ticker: NodeJS.Timeout | undefined;
@@ -88,6 +91,7 @@ export class GrpcServer {
     this.#calls = createCallHost(options);
     this.#bridge = new Bridge(options.fallback, limits.bridgedRequestsMax);
     this.#forwardedFor = options.forwardedFor;
+    this.#headersTooLargeText = options.headersTooLargeText;
     this.#host = {
       streamsMax: Math.min(limits.concurrentStreamsMax, STREAMS_MAX),
       headerListBytesMax: limits.headerBytesMax ?? HEADER_LIST_BYTES_MAX,
@@ -142,7 +146,8 @@ export class GrpcServer {
   }
 
   #accept(connection: Http2Connection, id: number, head: RequestHead | undefined): Stream {
-    if (head === undefined) return new RejectedRequest(connection, id, HEADERS_TOO_LARGE);
+    if (head === undefined)
+      return new RejectedRequest(connection, id, HEADERS_TOO_LARGE, this.#headersTooLargeText);
     const { grpc } = head;
     if (grpc !== undefined) return new GrpcCall(connection, id, head, grpc, this.#calls);
     if (head.method === "CONNECT") return new RejectedRequest(connection, id, NO_TUNNEL);
@@ -190,18 +195,26 @@ function createCallHost({ methods, metrics, limits, forwardedFor, logger }: Grpc
   };
 }
 
-/** A request that gets a response without a body. The request body is ignored. */
+/** A request that gets a fixed response. Its body is ignored. */
 export class RejectedRequest extends Stream {
   readonly #headers: readonly string[];
+  readonly #text: string | undefined;
 
   /** @param headers Alternating names and values, `:status` first. */
-  constructor(connection: Http2Connection, id: number, headers: readonly string[]) {
+  constructor(connection: Http2Connection, id: number, headers: readonly string[], text?: string) {
     super(connection, id, undefined);
+    this.#text = text;
     this.#headers = headers;
   }
 
   handleOpen(): void {
-    this.connection.sender.end(this, this.#headers);
+    const { sender } = this.connection;
+    if (this.#text === undefined) sender.end(this, this.#headers);
+    else {
+      sender.sendHeaders(this, [...this.#headers, "content-type", "text/plain; charset=utf-8"]);
+      sender.sendData(this, Buffer.from(this.#text));
+      sender.end(this, "empty");
+    }
     this.connection.scheduleFlush();
   }
 
