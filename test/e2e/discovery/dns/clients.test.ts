@@ -261,7 +261,8 @@ test("nghttp and h2load reach the service over HTTP/2 with prior knowledge", asy
   const { lab, binary, plain } = await startWithHttps(context, findProgram("nghttp"));
   const url = `http://127.0.0.1:${plain}`;
   expect(await lab.ok(binary, [`${url}/health`])).toBe("OK");
-  const { output } = await lab.run("h2load", ["-n", "400", "-c", "4", "-m", "50", `${url}/version`]);
+  // h2load opens its streams before it has read the service's limit of eight, and does not repeat a refused one.
+  const { output } = await lab.run("h2load", ["-n", "400", "-c", "25", "-m", "8", `${url}/version`]);
   expect(output).toContain("400 succeeded, 0 failed, 0 errored, 0 timeout");
 });
 
