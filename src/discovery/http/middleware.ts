@@ -1,4 +1,4 @@
-/** What happens around every request, so that the routes only have to translate between HTTP and the service. */
+/** The middleware of every request, so that the routes only have to translate between HTTP and the service. */
 import { bodyLimit } from "hono/body-limit";
 import { identifyClient } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";

@@ -13,7 +13,7 @@ import { type Client, identifyClient } from "./client.ts";
 import { FairPool } from "./fair-pool.ts";
 import { ResponseRoom, SMALL_BYTES } from "./response-room.ts";
 
-/** What a connection is charged besides its debt, in bytes. */
+/** A connection's fixed charges, which are added to its debt, in bytes. */
 export interface ConnectionSizes {
   /** A connection with one open request. */
   readonly connection: number;
@@ -300,7 +300,7 @@ export class BudgetAccount {
   #isTls = false;
   #streams = 0;
   #largestWriteBytes = 0;
-  /** What a proxy's connection has transferred for its earlier clients. */
+  /** The bytes that a proxy's connection has transferred for its earlier clients. */
   #earlierTrafficBytes = 0;
   #client: Client | undefined;
 

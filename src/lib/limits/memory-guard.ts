@@ -45,7 +45,7 @@ export class MemoryGuard {
   readonly #options: GuardOptions;
   readonly #memory: typeof PROCESS_MEMORY;
   readonly #timer = setInterval(() => this.#check(), CHECK_MS).unref();
-  /** Whose connections the previous check has reset. */
+  /** The clients that the previous check has reset. */
   #lastReset: "nobody" | "network" | "everybody" = "nobody";
   /** Resident memory seldom falls, so only growth beyond the peak at the last reset counts. */
   #peakBytes = 0;

@@ -37,7 +37,7 @@ export interface Tactic {
 /** The last network only creates the shared tokens, which the others fill. It thus stays too light for eviction. */
 const CREATOR = ATTACKER_NETWORKS - 1;
 const SHARED_TOKENS = 12;
-/** As many as fit into a public token. */
+/** The largest number that fits into a public token. */
 const LARGE_MEMBERS = 7;
 /** Enough tokens to get past the limits for each token. */
 const IDLE_TOKENS_MAX = 100;
