@@ -6,8 +6,14 @@
 # TLS ends at HAProxy. Traffic to the front ends and to the store is unencrypted, so keep other containers off their network.
 name: quorate-ha
 
+# By default, Docker lets a container's log grow until the disk is full.
+x-logging: &logging
+  driver: json-file
+  options: { max-size: 10m, max-file: "3" }
+
 x-store: &store
   image: quorate
+  logging: *logging
   command:
     - node
     - --data-dir=/var/lib/quorate/node
@@ -25,6 +31,7 @@ x-store: &store
 
 x-front-end: &front-end
   image: quorate
+  logging: *logging
   command:
     - serve
     - --listen-http=http://0.0.0.0:8087
@@ -41,6 +48,7 @@ x-front-end: &front-end
 services:
   balancer:
     image: haproxy:lts
+    logging: *logging
     # Run as root, because the image's own user cannot read the TLS key.
     user: root
     volumes:

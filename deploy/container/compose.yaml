@@ -4,8 +4,14 @@
 # This is a demo with an open token: all traffic is unencrypted, and anybody who reaches a member has full access.
 name: quorate
 
+# By default, Docker lets a container's log grow until the disk is full.
+x-logging: &logging
+  driver: json-file
+  options: { max-size: 10m, max-file: "3" }
+
 x-member: &member
   image: quorate
+  logging: *logging
   command: [node, --data-dir=/var/lib/quorate/node]
   depends_on:
     token:
@@ -25,6 +31,7 @@ x-settings: &settings
 services:
   discovery:
     image: quorate
+    logging: *logging
     build:
       context: ../..
       dockerfile: deploy/container/Dockerfile
@@ -37,6 +44,7 @@ services:
   # Creates the token that the members use at their first start. Running it again changes nothing.
   token:
     image: quorate
+    logging: *logging
     entrypoint: [node, -e]
     command:
       - |

@@ -46,6 +46,10 @@ test.for(["compose.yaml", "compose-ha.yaml"])("Docker Compose accepts %s", async
   expect(await lab.ok(tool, ["--file", file, "config", "--quiet"], { env })).toBe("");
 });
 
+test.each(["compose.yaml", "compose-ha.yaml"])("every container of %s rotates its log", (file) => {
+  for (const [, service] of readServices(file)) expect(service).toHaveProperty("logging.options.max-size");
+});
+
 test("compose.yaml forms a cluster of three members with a discovery token", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
   const services = readServices("compose.yaml").map(([name, service], i) => ({
