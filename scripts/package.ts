@@ -1,7 +1,6 @@
-/** `npm run package`: writes the archive, the .deb and the container image for this machine's processor. */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
-import { createRequire } from "node:module";
-import { join, resolve } from "node:path";
+/** `npm run package`: writes the archive, the .deb and the container images for this machine's processor. */
+import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, choice, describeFlags, integer, text } from "#lib/flags/flags.ts";
 import { checkNoArguments, parseFlags } from "#lib/flags/parse.ts";
@@ -9,30 +8,27 @@ import { VERSION } from "#lib/version.ts";
 import { writeArchive } from "./package/archive.ts";
 import { writeDeb } from "./package/deb.ts";
 import { ARCHITECTURE } from "./package/files.ts";
-import { writeImage } from "./package/image.ts";
-import { assembleImageRoot } from "./package/image-root.ts";
-import { getOfficialNode, unpackOfficialNode } from "./package/official-node.ts";
+import { buildBaseLayer, buildLayer, type Layer, writeImage } from "./package/image.ts";
+import { assembleImageRoot, writePublicCas } from "./package/image-root.ts";
+import { getOfficialNode, unpackOfficialNode, unpackOfficialPrograms } from "./package/official-programs.ts";
+import { copyTestPrograms, findMissingTestProgram, prepareTestNode } from "./package/test-programs.ts";
 import { assembleTree, TEST_SUFFIX } from "./package/tree.ts";
 import { runMain } from "./run-main.ts";
-
-type Fetch = (stage: string) => Promise<string>;
-const require = createRequire(import.meta.url);
-const { fetchNpmCopy } = require("./setup/fetch-node.cjs") as { fetchNpmCopy: Fetch };
-const { withLock } = require("./setup/lock.cjs") as { withLock: (work: Fetch) => Promise<string> };
-const { exitWithError } = require("./setup/run.cjs") as { exitWithError: (error: unknown) => never };
 
 const PREFIX = "PACKAGE_";
 const FLAGS = {
   Packaging: {
     only: choice(
-      "The format to write; rootfs is the image's files",
-      ["all", "archive", "deb", "image", "rootfs"],
+      "The format to write; image is both images, and rootfs and rootfs-etcd are their files",
+      ["all", "archive", "deb", "image", "rootfs", "rootfs-etcd"],
       "all",
     ),
     output: text("The folder for the packages", "release", "DIR"),
     compression: integer("The gzip level; 0 is fastest", 6, 0, 9),
     "node-archive": text("A copy of the official Node archive, to use instead of downloading it", "", "FILE"),
-    "test-build": boolean(`Include a third party's copy of Node, and add ${TEST_SUFFIX} to the version`),
+    "test-build": boolean(
+      `Include unofficial builds of Node, etcd and rclone, and add ${TEST_SUFFIX} to the version`,
+    ),
   },
 } as const;
 
@@ -52,27 +48,54 @@ async function main(argv: readonly string[]): Promise<number> {
     throw new UsageError(`cannot package on ${process.platform}; use Linux, npm pack or the Dockerfile`);
   if (only !== "archive" && !existsSync("/etc/debian_version"))
     throw new UsageError("the .deb and the image need Debian or Ubuntu; use --only archive");
+  const missing = testBuild ? findMissingTestProgram() : undefined;
+  const noEtcdImage = `no image with etcd, because ${missing} is missing; to get it, install micromamba and run .ci/install`;
+  if (missing !== undefined && (only === "image" || only === "rootfs-etcd"))
+    throw new UsageError(noEtcdImage);
 
   process.umask(0o022);
   mkdirSync(output, { recursive: true });
-  const stage = mkdtempSync(resolve(output, ".stage-"));
+  const stage = mkdtempSync(join(realpathSync(output), ".stage-"));
   process.on("exit", () => rmSync(stage, { recursive: true }));
   // The version is in every file name, folder, tag and log, so a test build cannot be mistaken for a release.
   const version = testBuild ? VERSION + TEST_SUFFIX : VERSION;
   const nodeFolder = testBuild
-    ? await withLock(fetchNpmCopy).catch(exitWithError)
+    ? await prepareTestNode(join(stage, "node"))
     : await unpackOfficialNode(getOfficialNode(`linux-${process.arch}`), nodeArchive, join(stage, "node"));
   const tree = await assembleTree(join(stage, "tree"), version, nodeFolder);
-  if (only === "rootfs") assembleImageRoot(tree, clearPath(join(output, "rootfs")));
-  for (const [format, name, write] of [
-    ["archive", `quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, writeArchive],
-    ["deb", `quorate_${version}_${ARCHITECTURE}.deb`, writeDeb],
-    ["image", `quorate-${version}-image-${ARCHITECTURE}.tar`, writeImage],
-  ] as const) {
-    if (only !== "all" && only !== format) continue;
+  const addPrograms = async (target: string): Promise<string> => {
+    if (testBuild) copyTestPrograms(target);
+    else await unpackOfficialPrograms(join(stage, "downloads"), target);
+    writePublicCas(tree, target);
+    return target;
+  };
+  const rootfs = join(output, "rootfs");
+  if (only.startsWith("rootfs")) assembleImageRoot(tree, clearPath(rootfs));
+  if (only === "rootfs-etcd") await addPrograms(rootfs);
+
+  const isWanted = (format: typeof only): boolean => only === "all" || only === format;
+  const save = (name: string, write: (folder: string, file: string) => void): void => {
     const file = clearPath(join(output, name));
-    write(tree, join(stage, format), file, compression);
+    write(join(stage, name), file);
     print(`${file}: ${(statSync(file).size / 1e6).toFixed(1)} MB`);
+  };
+  if (isWanted("archive"))
+    save(`quorate-${version}-linux-${ARCHITECTURE}.tar.gz`, (folder, file) =>
+      writeArchive(tree, folder, file, compression),
+    );
+  if (isWanted("deb"))
+    save(`quorate_${version}_${ARCHITECTURE}.deb`, (folder, file) =>
+      writeDeb(tree, folder, file, compression),
+    );
+  if (isWanted("image")) {
+    const saveImage = (name: string, ...layers: Layer[]): void =>
+      save(`${name}-${version}-image-${ARCHITECTURE}.tar`, (folder, file) =>
+        writeImage(`${name}:${version}`, layers, folder, file),
+      );
+    const base = buildBaseLayer(tree, join(stage, "base"), compression);
+    saveImage("quorate", base);
+    if (missing !== undefined) print(noEtcdImage);
+    else saveImage("quorate-etcd", base, buildLayer(await addPrograms(join(stage, "programs")), compression));
   }
   return 0;
 }

@@ -26,5 +26,8 @@ function start(node) {
   });
 }
 
-// The tests build by themselves.
-setUp({ needsBuild: file !== "scripts/test.ts" }).then(start, exitWithError);
+// These scripts build by themselves, or only read the sources.
+const needsBuild = !["scripts/build.ts", "scripts/check.ts", "scripts/test.ts"].includes(file);
+// The service runs from its sources, so its first start skips the development packages.
+const isService = file === "src/main.ts" && rest[0] === "serve";
+setUp({ needsBuild, needsDev: !isService }).then(start, exitWithError);

@@ -1,13 +1,16 @@
 # One image for all quorate commands. By default it runs the discovery service. From the root of a clone:
 #   docker build -f deploy/container/Dockerfile -t quorate .
-# `npm run package` writes the same image without Docker, and takes the image's settings from the last stage of this file.
+# To add etcd, etcdctl and rclone:
+#   docker build -f deploy/container/Dockerfile -t quorate-etcd --build-arg CONTENT=rootfs-etcd .
+# `npm run package` writes the same images without Docker, and takes their settings from the last stage of this file.
 
 FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
+ARG CONTENT=rootfs
 # Like every release package, the result contains the official Node that scripts/setup/pinned-node.json names.
 RUN npm ci --no-audit --no-fund \
- && npm run package -- --only rootfs \
+ && npm run package -- --only "$CONTENT" \
  && install -d -o 10001 -g 10001 -m 700 release/rootfs/var/lib/quorate
 
 FROM scratch

@@ -9,6 +9,11 @@ export function run(program: string, ...args: readonly string[]): string {
   return execFileSync(program, args, { encoding: "utf8", stdio: "pipe" }).trim();
 }
 
+/** Returns the paths of the shared libraries that the binaries load. */
+export function listLibraries(binaries: readonly string[]): string[] {
+  return run("ldd", ...binaries).match(/\/.+(?= \(0x)/g) ?? [];
+}
+
 export function write(file: string, content: string | Buffer, mode = 0o644): void {
   writeFileSync(withFolder(file), content, { mode });
 }

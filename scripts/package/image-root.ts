@@ -1,14 +1,16 @@
 /** The image's file system: the tree, and the few files of the build machine's Debian that it needs. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { copy, link, run, write } from "./files.ts";
+import { copy, link, listLibraries, run, write } from "./files.ts";
 import { CURRENT, installTree, listBinaries, RUNTIME, type Tree } from "./tree.ts";
 
-/** `bin/quorate` needs these programs. */
-const PROGRAMS = ["/bin/dash", "/bin/readlink"];
+/** `bin/quorate` needs the first two. The others are for `kubectl cp` and `kubectl exec`. */
+const PROGRAMS = ["dash", "readlink", "cat", "rm", "sleep", "tar"].map((name) => `/bin/${name}`);
 const DOC = "/usr/share/doc";
 /** The copyright files of the libraries and programs refer to these texts. */
-const LICENSES = ["GPL-2", "GPL-3", "LGPL-2.1"].map((name) => `/usr/share/common-licenses/${name}`);
+const LICENSES = ["Apache-2.0", "GPL-2", "GPL-3", "LGPL-2.1"].map(
+  (name) => `/usr/share/common-licenses/${name}`,
+);
 
 export function assembleImageRoot(tree: Tree, target: string): void {
   installTree(tree, target);
@@ -19,7 +21,10 @@ export function assembleImageRoot(tree: Tree, target: string): void {
   mkdirSync(join(target, "tmp"));
   run("chmod", "1777", join(target, "tmp"));
 
-  const libraries = run("ldd", ...PROGRAMS, ...listBinaries(tree)).match(/\/\S+(?= \(0x)/g) ?? [];
+  // The Node of a test build brings some libraries of its own.
+  const libraries = listLibraries([...PROGRAMS, ...listBinaries(tree)]).filter(
+    (file) => !file.startsWith(tree.folder),
+  );
   const files = [...new Set([...PROGRAMS, ...libraries])];
   for (const file of [...files, ...LICENSES]) copy(file, join(target, file));
   // The pattern matches whether dpkg knows a file under /lib or under /usr/lib.
@@ -29,4 +34,10 @@ export function assembleImageRoot(tree: Tree, target: string): void {
     // Vulnerability scanners look here in images that have no package manager.
     write(join(target, "var/lib/dpkg/status.d", name), `${run("dpkg-query", "--status", name)}\n`);
   }
+}
+
+/** Writes Node's public CAs to the file that etcd and rclone read. The build machine's own file may hold private CAs. */
+export function writePublicCas(tree: Tree, target: string): void {
+  const pem = run(join(tree.folder, RUNTIME), "--print", "tls.rootCertificates.join(os.EOL)");
+  write(join(target, "etc/ssl/certs/ca-certificates.crt"), `${pem}\n`);
 }

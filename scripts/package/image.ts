@@ -1,4 +1,7 @@
-/** The container image, as an OCI archive that `docker load` also accepts. Writing it needs no container engine. */
+/**
+ * The container images, in the format of `docker save`. Writing them needs no container engine. They have no OCI index,
+ * because `ctr images import` would then not expand an image's short name, and a kubelet would not find the image.
+ */
 import { hash } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,35 +11,24 @@ import { readImageConfig } from "./image-config.ts";
 import { assembleImageRoot } from "./image-root.ts";
 import type { Tree } from "./tree.ts";
 
-interface Descriptor {
-  readonly mediaType: string;
-  readonly digest: string;
-  readonly size: number;
+export interface Layer {
+  readonly gzipped: Buffer;
+  /** The digest before compression. */
+  readonly diffId: string;
 }
 
-const OCI = "application/vnd.oci.image";
-const computeDigest = (content: string | Buffer): string => `sha256:${hash("sha256", content)}`;
-const getBlobPath = ({ digest }: Descriptor): string => `blobs/${digest.replace(":", "/")}`;
-
 /**
- * Writes the image to `file`.
- * @param stage A new folder to work in.
- * @param level The gzip level.
+ * Writes an image to `file`.
+ * @param name The name and tag, such as `quorate:1.0.0`.
+ * @param layout A new folder to work in.
  */
-export function writeImage(tree: Tree, stage: string, file: string, level: number): void {
-  const layout = join(stage, "layout");
-  const store = (type: string, content: string | Buffer): Descriptor => {
-    const blob = {
-      mediaType: `${OCI}.${type}`,
-      digest: computeDigest(content),
-      size: Buffer.byteLength(content),
-    };
-    write(join(layout, getBlobPath(blob)), content);
-    return blob;
+export function writeImage(name: string, contents: readonly Layer[], layout: string, file: string): void {
+  const store = (content: string | Buffer): string => {
+    const path = `blobs/sha256/${hash("sha256", content)}`;
+    write(join(layout, path), content);
+    return path;
   };
-  const tar = buildLayer(tree, stage);
-  const layer = store("layer.v1.tar+gzip", gzipSync(tar, { level }));
-  const rootfs = { type: "layers", diff_ids: [computeDigest(tar)] };
+  const rootfs = { type: "layers", diff_ids: contents.map(({ diffId }) => diffId) };
   const image = {
     created: new Date(),
     architecture: ARCHITECTURE,
@@ -44,29 +36,38 @@ export function writeImage(tree: Tree, stage: string, file: string, level: numbe
     config: readImageConfig(),
     rootfs,
   };
-  const config = store("config.v1+json", JSON.stringify(image));
-  const parts = { schemaVersion: 2, mediaType: `${OCI}.manifest.v1+json`, config, layers: [layer] };
-  const manifest = store("manifest.v1+json", JSON.stringify(parts));
-
-  const name = `quorate:${tree.version}`;
-  const annotations = { "org.opencontainers.image.ref.name": name };
-  for (const [path, content] of Object.entries({
-    "oci-layout": { imageLayoutVersion: "1.0.0" },
-    "index.json": { schemaVersion: 2, manifests: [{ ...manifest, annotations }] },
-    "manifest.json": [{ Config: getBlobPath(config), RepoTags: [name], Layers: [getBlobPath(layer)] }],
-  }))
-    write(join(layout, path), JSON.stringify(content));
+  const manifest = {
+    Config: store(JSON.stringify(image)),
+    RepoTags: [name],
+    Layers: contents.map(({ gzipped }) => store(gzipped)),
+  };
+  write(join(layout, "manifest.json"), JSON.stringify([manifest]));
   appendToTar(file, layout, ".");
 }
 
-/** Builds the image's layer. Root owns every file in it, except for the working directory. */
-function buildLayer(tree: Tree, stage: string): Buffer {
+/**
+ * Builds the layer that both images share. Root owns every file in it, except for the working directory.
+ * @param folder A new folder to work in.
+ * @param level The gzip level.
+ */
+export function buildBaseLayer(tree: Tree, folder: string, level: number): Layer {
   const { User, WorkingDir } = readImageConfig();
-  const folder = join(stage, "files");
-  const file = join(stage, "layer.tar");
+  const file = `${folder}.tar`;
   assembleImageRoot(tree, folder);
   appendToTar(file, folder, ".");
   mkdirSync(join(folder, WorkingDir), { mode: 0o700 });
   appendToTar(file, folder, `.${WorkingDir}`, User.split(":")[0]);
-  return readFileSync(file);
+  return readLayer(file, level);
+}
+
+/** Builds a layer from the files in `folder`. */
+export function buildLayer(folder: string, level: number): Layer {
+  const file = `${folder}.tar`;
+  appendToTar(file, folder, ".");
+  return readLayer(file, level);
+}
+
+function readLayer(file: string, level: number): Layer {
+  const tar = readFileSync(file);
+  return { gzipped: gzipSync(tar, { level }), diffId: `sha256:${hash("sha256", tar)}` };
 }

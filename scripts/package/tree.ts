@@ -1,6 +1,6 @@
 /** The self-contained installation that the archive, the .deb and the image share. */
 import { globSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { readLicense } from "../licenses.ts";
 import { root } from "../tools.ts";
 import { copy, link, linkFolder, run, write } from "./files.ts";
@@ -27,14 +27,15 @@ const UNUSED = new RegExp(
 /**
  * Copies the files that npm publishes, the libraries that the build does not contain, and Node. Adds man pages and
  * completion scripts.
- * @param nodeFolder A folder with Node's `bin/node` and `LICENSE`.
+ * @param nodeFolder A folder with Node's `bin/node` and `LICENSE`, and perhaps its libraries in `bin/lib`.
  */
 export async function assembleTree(folder: string, version: string, nodeFolder: string): Promise<Tree> {
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
   const libraries = listUnbundledFolders();
   const code = listFiles(libraries).filter((file) => LOADABLE.test(file) && !UNUSED.test(file));
   for (const file of [...listFiles(manifest.files), ...code]) copy(join(root, file), join(folder, file));
-  copy(join(nodeFolder, "bin/node"), join(folder, RUNTIME));
+  for (const file of globSync(["node", "lib/*"], { cwd: join(nodeFolder, "bin") }))
+    copy(join(nodeFolder, "bin", file), join(folder, dirname(RUNTIME), file));
   write(join(folder, "package.json"), JSON.stringify({ ...manifest, version }, undefined, 2));
   // `man` finds share/man next to any bin folder on the PATH.
   for (const [file, text] of await generateShareFiles(version)) write(join(folder, "share", file), text);

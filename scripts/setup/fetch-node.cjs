@@ -1,25 +1,64 @@
-// Downloads the version of Node that pinned-node.json names, from conda-forge or from npm. Neither is an official build.
+// Downloads the version of Node that pinned-node.json names: from the Node project, or else from conda-forge or npm.
 // A download gets its final name last, so an interrupted one never exposes half a Node.
 "use strict";
 const { createHash } = require("node:crypto");
 const fs = require("node:fs");
 const path = require("node:path");
-const { version, npm } = require("./pinned-node.json");
+const { download } = require("./download.cjs");
+const { version, site, official, npm } = require("./pinned-node.json");
 const { ROOT, findProgram, run, runNpm, step } = require("./run.cjs");
 
 const PLATFORM = `${process.platform}-${process.arch}`;
 const DOWNLOADS = path.join(ROOT, ".cache/node");
+const OFFICIAL_FOLDER = path.join(DOWNLOADS, `${version}-${PLATFORM}-official`);
 const CONDA_FOLDER = path.join(DOWNLOADS, `${version}-${PLATFORM}-conda-forge`);
 const NPM_FOLDER = path.join(DOWNLOADS, `${version}-${PLATFORM}`);
+/** Short, because some networks only let npm through, and drop everything else. */
+const OFFICIAL_TIMEOUT_MS = 5000;
 const ADVICE = "install Node 24 or newer yourself";
 
 /** Returns the folder with `bin/node` of an earlier download, or undefined. */
 function findFetchedNode() {
-  return [CONDA_FOLDER, NPM_FOLDER].find((folder) => fs.existsSync(folder));
+  return [OFFICIAL_FOLDER, CONDA_FOLDER, NPM_FOLDER].find((folder) => fs.existsSync(folder));
 }
 
 /** Downloads a Node, and resolves to the folder with `bin/node`. `stage` is the empty folder of `withLock`. */
 async function fetchNode(stage) {
+  if (PLATFORM in official) {
+    const text = `fetching Node ${version} once (the official build, from ${new URL(site).host})`;
+    if (await step(text, () => unpackOfficial(stage))) return OFFICIAL_FOLDER;
+  }
+  return fetchUnofficialNode(stage);
+}
+
+async function unpackOfficial(stage) {
+  const name = `node-v${version}-${PLATFORM}`;
+  const archive = path.join(stage, `${name}.tar.gz`);
+  const giveUp = (reason) => {
+    console.error(`quorate:   ${reason}; trying another source`);
+    return false;
+  };
+  try {
+    fs.writeFileSync(archive, await download(`${site}/v${version}/${name}.tar.gz`, OFFICIAL_TIMEOUT_MS));
+  } catch (error) {
+    return giveUp(error.message);
+  }
+  const actual = createHash("sha256").update(fs.readFileSync(archive)).digest("hex");
+  if (actual !== official[PLATFORM])
+    return giveUp(
+      `discarded the download, because its SHA-256 is ${actual} instead of ${official[PLATFORM]}`,
+    );
+  const unpacked = path.join(stage, name);
+  const args = ["-xzf", archive, "-C", stage, "--no-same-owner", `${name}/bin/node`, `${name}/LICENSE`];
+  if (!(await run("tar", args)) || !(await canRun(unpacked)))
+    return giveUp(`${name} does not run on this system`);
+  keep(unpacked, OFFICIAL_FOLDER);
+  return true;
+}
+
+/** Resolves to the folder of conda-forge's Node or else of npm's copy, and downloads it if necessary. */
+async function fetchUnofficialNode(stage) {
+  if (fs.existsSync(CONDA_FOLDER)) return CONDA_FOLDER;
   // conda's packages for Windows have another layout.
   if (process.platform !== "win32" && findProgram("micromamba") !== undefined) {
     const text = `fetching Node ${version} once (conda-forge's nodejs, with micromamba)`;
@@ -43,10 +82,6 @@ async function createPrefix(stage) {
   return true;
 }
 
-/**
- * Resolves to the folder with `bin/node` and `LICENSE` of a third party's copy of Node, and downloads it if necessary.
- * Unlike conda-forge's Node, this copy is a single file, so a test build of the packages can include it.
- */
 async function fetchNpmCopy(stage) {
   if (fs.existsSync(NPM_FOLDER)) return NPM_FOLDER;
   const pinned = npm[PLATFORM];
@@ -83,4 +118,4 @@ function keep(staged, folder) {
   fs.renameSync(staged, folder);
 }
 
-module.exports = { DOWNLOADS, fetchNode, fetchNpmCopy, findFetchedNode };
+module.exports = { DOWNLOADS, fetchNode, fetchUnofficialNode, findFetchedNode };

@@ -1,11 +1,13 @@
 // Installs the dependencies of a clone.
 "use strict";
-const { existsSync, readFileSync } = require("node:fs");
+const { existsSync, readdirSync, readFileSync } = require("node:fs");
 const path = require("node:path");
 const { ROOT, runNpm, step } = require("./run.cjs");
 
+const BUNDLER = path.join(ROOT, "node_modules/@rolldown");
+
 /** Whether node_modules has each package of the lock file at its version. Optional packages may be absent. */
-function isInstalled() {
+function isInstalled({ dev }) {
   const installedLock = path.join(ROOT, "node_modules/.package-lock.json");
   if (!existsSync(installedLock)) return false;
   const wanted = JSON.parse(readFileSync(path.join(ROOT, "package-lock.json"), "utf8")).packages;
@@ -13,15 +15,24 @@ function isInstalled() {
   return Object.entries(wanted).every(
     ([location, entry]) =>
       location === "" ||
-      (have[location] ? have[location].version === entry.version : entry.optional === true),
+      (have[location] ? have[location].version === entry.version : entry.optional || (entry.dev && !dev)),
   );
 }
 
-/** Runs `npm ci` under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
-async function install(node) {
-  const args = ["ci", "--include=dev", "--dry-run=false", "--global=false"];
-  if (!(await step("installing dependencies once (npm ci)", () => runNpm(node, args))))
-    throw new Error("`npm ci` failed; fix the error above and try again");
+/** Whether the development packages were installed at some time, even if they are out of date now. */
+function hasBundler() {
+  // npm leaves an empty folder for the scope of a package that it omits.
+  return existsSync(BUNDLER) && readdirSync(BUNDLER).length > 0;
 }
 
-module.exports = { install, isInstalled };
+/** Runs npm under the given Node, because npm omits optional packages whose "engines" exclude its Node. */
+async function install(node, { dev }) {
+  // `npm ci` first empties node_modules, from which a service that `npm start` has started may still load files.
+  const command = !hasBundler() && isInstalled({ dev: false }) ? "install --no-save" : "ci";
+  const args = [...command.split(" "), dev ? "--include=dev" : "--omit=dev"];
+  args.push("--package-lock", "--dry-run=false", "--global=false");
+  if (!(await step(`installing dependencies once (npm ${command})`, () => runNpm(node, args))))
+    throw new Error(`\`npm ${command}\` failed; fix the error above and try again`);
+}
+
+module.exports = { BUNDLER, hasBundler, install, isInstalled };

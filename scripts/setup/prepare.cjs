@@ -4,7 +4,7 @@
 const { existsSync, readdirSync } = require("node:fs");
 const path = require("node:path");
 const { chooseNode, isSupported, linkNode } = require("./choose-node.cjs");
-const { install } = require("./install.cjs");
+const { BUNDLER, hasBundler, install } = require("./install.cjs");
 const { withLock } = require("./lock.cjs");
 const { ROOT, exitWithError, run } = require("./run.cjs");
 
@@ -14,13 +14,12 @@ async function prepare(stage) {
     throw new Error(`cannot be installed from Git under Node ${process.version}; install Node 24 or newer`);
 
   const node = await chooseNode(stage);
-  // `npm install PATH` only links the folder, and installs none of its dependencies.
-  if (!existsSync(path.join(ROOT, "node_modules"))) await install(node);
-  // After `npm ci --omit=dev` there is no bundler, and quorate runs from its sources.
-  const bundler = path.join(ROOT, "node_modules/@rolldown");
-  const canBuild = existsSync(bundler);
-  // Under Node 18, npm has omitted the binaries of the bundler and the linter.
-  if (canBuild && !readdirSync(bundler).some((name) => name.startsWith("binding-"))) await install(node);
+  // `npm ci --omit=dev` sets this variable. There is no bundler then, and quorate runs from its sources.
+  const omitsDev = process.env.NODE_ENV === "production" && existsSync(path.join(ROOT, "node_modules"));
+  const canBuild = hasBundler() || !omitsDev;
+  // `npm install PATH` only links the folder, `npm start` omits the bundler, and npm under Node 18 omits its binary.
+  const hasBinary = hasBundler() && readdirSync(BUNDLER).some((name) => name.startsWith("binding-"));
+  if (canBuild && !hasBinary) await install(node, { dev: true });
   linkNode(node);
   if (canBuild && !(await run(node, ["scripts/build.ts"]))) process.exitCode = 1;
 }

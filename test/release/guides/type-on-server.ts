@@ -27,7 +27,7 @@ export function nameTestBuilds(text: string, folders: readonly string[]): string
 }
 
 /** Builds the test packages, and returns their folder. */
-export async function buildPackages(lab: Lab, format: "all" | "deb"): Promise<string> {
+export async function buildPackages(lab: Lab, format: "all" | "deb" | "image"): Promise<string> {
   const flags = ["--test-build", "--compression=0", "--output=packages", `--only=${format}`];
   await lab.ok(process.execPath, [join(ROOT, "scripts/package.ts"), ...flags], {
     patienceMs: LONG_WAIT_TIMEOUT_MS,

@@ -22,6 +22,8 @@ test("bin/quorate sets up a fresh clone under Node 18 with conda-forge's Node, w
   const env = { PATH: `${old}:${process.env["PATH"]}`, npm_execpath: "" };
   const clone = join(lab.dir, "a clone");
   await lab.ok("git", ["clone", "--quiet", ROOT, clone]);
+  // The official Node would come first on a machine that can reach it.
+  await lab.ok("sed", ["-i", "s/nodejs.org/127.0.0.1:2/", join(clone, "scripts/setup/pinned-node.json")]);
 
   const starts = await Promise.all(
     [1, 2, 3].map(() => run(join(clone, "bin/quorate"), ["version"], { env })),
@@ -32,7 +34,7 @@ test("bin/quorate sets up a fresh clone under Node 18 with conda-forge's Node, w
     starts
       .map(({ stderr }) => stderr)
       .join("")
-      .match(/^quorate: (?:fetching|installing|building)/gm),
+      .match(/^quorate: (?:fetching.*conda-forge|installing|building)/gm),
   ).toHaveLength(3);
 
   const moved = join(lab.dir, "moved");

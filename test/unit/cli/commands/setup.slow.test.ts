@@ -1,13 +1,15 @@
 /** scripts/with-node.cjs and scripts/setup. test/release/packages/fresh-clone.test.ts tries them with the real npm and micromamba. */
 import { existsSync, readdirSync, rmSync, utimesSync } from "node:fs";
+import type { ServerResponse } from "node:http";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
-import type { CommandResult } from "#test/unit/cli/support/command.ts";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { type CommandResult, serveHttp } from "#test/unit/cli/support/command.ts";
 import { FakeClone } from "#test/unit/scripts/support/fake-clone.ts";
 
 const OLD = "18.20.4";
 const NEW = "24.10.0";
 const BUILT = "dist/index.d.ts";
+const BUNDLER = "node_modules/@rolldown/binding-any";
 const LINK = "node_modules/.bin/node";
 
 /** Code that makes the fake npm or micromamba hang. The file `stopped` shows that the signal has ended the program. */
@@ -38,6 +40,37 @@ async function overlap(clone: FakeClone, hook: string, start: "start" | "launch"
 }
 
 describe("npm start", () => {
+  test("skips the development packages and the build", async () => {
+    const clone = new FakeClone(NEW);
+    expect(await clone.start({}, ["serve"])).toMatchObject({ code: 0, stdout: "system\n" });
+    expect(await clone.start({}, ["serve"])).toMatchObject({ code: 0, stderr: "" });
+    expect([clone.has(BUNDLER), clone.has(BUILT)]).toEqual([false, false]);
+  });
+
+  test.each([
+    ["another script", "start"],
+    ["npm pack", "prepare"],
+  ] as const)("leaves both to %s, which does not empty node_modules", async (_title, next) => {
+    const clone = new FakeClone(NEW);
+    await clone.start({}, ["serve"]);
+    await clone[next]();
+    expect([clone.has(BUNDLER), clone.has(BUILT), clone.npmCommands]).toEqual([
+      true,
+      true,
+      ["ci", "install"],
+    ]);
+  });
+
+  test("updates the development packages of a clone that has them", async () => {
+    const clone = new FakeClone(NEW);
+    await clone.start();
+    clone.write("package-lock.json", '{"packages":{"node_modules/new":{"version":"1","dev":true}}}');
+    await clone.start({}, ["serve"]);
+    expect(clone.npmCommands).toEqual(["ci", "ci"]);
+  });
+});
+
+describe("an npm script", () => {
   test("passes the environment on to the program", async () => {
     const clone = new FakeClone(NEW);
     clone.write("src/main.ts", "console.log(process.env.GREETING);");
@@ -127,6 +160,61 @@ test("npm start under an old Node forwards a signal that arrives during the spaw
   );
   const env = { NODE_OPTIONS: `--require "${join(clone.folder, "signal.cjs")}"` };
   expect((await clone.start({ env })).stdout).toBe("the child got SIGTERM\n");
+});
+
+describe("the official Node", () => {
+  type Respond = (response: ServerResponse, archive: Buffer) => void;
+  const send: Respond = (response, archive) => response.end(archive);
+  const trickle: Respond = (response) => {
+    const timer = setInterval(() => response.write("x"), 100);
+    response.on("close", () => clearInterval(timer));
+  };
+
+  async function createClone(
+    respond: Respond,
+    program = `FETCHED=official exec "${process.execPath}" "$@"`,
+  ): Promise<FakeClone> {
+    const clone = new FakeClone(OLD);
+    const { url, close } = await serveHttp((_request, response) => respond(response, archive));
+    onTestFinished(close);
+    const archive = clone.pinOfficialNode(url, `#!/bin/sh\n${program}\n`);
+    return clone;
+  }
+
+  test("is fetched once, and no other source is asked", async () => {
+    const clone = (await createClone(send)).addMicromamba();
+    expect(await clone.start()).toMatchObject({ code: 0, stdout: "official\n" });
+    expect(await clone.start()).toMatchObject({ stdout: "official\n", stderr: "" });
+    expect([clone.micromambaCommands, clone.npmCommands]).toEqual([[], ["ci (fetched Node)"]]);
+  });
+
+  test.each<[string, Respond, string]>([
+    ["is blocked", (response) => response.writeHead(403).end(), "status 403"],
+    ["never answers", () => {}, "only 0 bytes in 5 s"],
+    ["trickles", trickle, "bytes in 5 s"],
+    ["stalls halfway", (response) => response.write(Buffer.alloc(1e6)), "only 0 bytes in 5 s"],
+    [
+      "sends another file",
+      (response, archive) => response.end(Buffer.concat([archive, Buffer.alloc(1)])),
+      "its SHA-256 is",
+    ],
+  ])("is replaced with npm's copy if its site %s", async (_title, respond, reason) => {
+    const clone = await createClone(respond);
+    expect(await clone.start()).toMatchObject({
+      stdout: "fetched\n",
+      stderr: expect.stringContaining(reason),
+    });
+    expect(await clone.start()).toMatchObject({ stdout: "fetched\n", stderr: "" });
+  });
+
+  test("is replaced with conda-forge's if it does not run", async () => {
+    const clone = (await createClone(send, "exit 127")).addMicromamba();
+    expect(await clone.start()).toMatchObject({
+      stdout: "conda\n",
+      stderr: expect.stringContaining("does not run"),
+    });
+    expect(listDownloads(clone)).toHaveLength(1);
+  });
 });
 
 describe("fetching Node", () => {
@@ -349,7 +437,8 @@ describe("the prepare script", () => {
   test("neither installs nor builds without the development dependencies", async () => {
     const clone = new FakeClone(OLD);
     clone.write("node_modules/hono/index.js", "");
-    expect(await clone.prepare()).toMatchObject({ code: 0 });
+    // npm sets this variable for --omit=dev.
+    expect(await clone.prepare({ env: { NODE_ENV: "production" } })).toMatchObject({ code: 0 });
     expect([clone.has(BUILT), clone.has(LINK), clone.npmCommands]).toEqual([false, true, ["pack"]]);
   });
 

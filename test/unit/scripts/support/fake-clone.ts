@@ -24,8 +24,11 @@ const NPM = `
   const fs = require("node:fs");
   const [command, ...args] = process.argv.slice(2);
   fs.appendFileSync("npm.log", command + (process.env.FETCHED ? " (fetched Node)" : "") + "\\n");
-  if (command === "ci") {
-    fs.rmSync("node_modules", { recursive: true, force: true });
+  if (args.includes("--omit=dev")) {
+    fs.mkdirSync("node_modules/@rolldown", { recursive: true });
+    fs.writeFileSync("node_modules/.package-lock.json", '{"packages":{}}');
+  } else if (command !== "pack") {
+    if (command === "ci") fs.rmSync("node_modules", { recursive: true, force: true });
     fs.mkdirSync("node_modules/@rolldown/binding-any", { recursive: true });
     console.log("added 1 package");
     eval(process.env.ON_CI ?? "");
@@ -72,7 +75,10 @@ export class FakeClone {
     for (const path of ["bin", "scripts/setup", "scripts/with-node.cjs"])
       cpSync(join(ROOT, path), join(this.folder, path), { recursive: true });
     this.write("npm/npm-cli.js", NPM);
-    this.write("package-lock.json", '{"packages":{"":{}}}');
+    this.write(
+      "package-lock.json",
+      '{"packages":{"":{},"node_modules/rolldown":{"version":"1","dev":true}}}',
+    );
     this.write("scripts/build.ts", BUILD);
     this.write("package.json", "{}");
     this.write("src/main.ts", 'console.log(process.env.FETCHED ?? "system");');
@@ -111,8 +117,20 @@ export class FakeClone {
       platform = `${process.platform}-${process.arch}`,
       integrity = `sha512-${hash("sha512", readFileSync(join(this.folder, "node.tgz")), "base64")}`,
     } = changes;
-    const pinned = { version: "99.0.0", npm: { [platform]: { name: "node-any", integrity } } };
+    const pinned = { version: "99.0.0", official: {}, npm: { [platform]: { name: "node-any", integrity } } };
     this.write("scripts/setup/pinned-node.json", JSON.stringify(pinned));
+  }
+
+  /** Pins an official archive with this program as its Node, and returns the archive for `site` to serve. */
+  pinOfficialNode(site: string, program: string): Buffer {
+    const platform = `${process.platform}-${process.arch}`;
+    const name = `node-v99.0.0-${platform}`;
+    for (const path of ["bin/node", "LICENSE"]) this.write(`${name}/${path}`, program);
+    const archive = execFileSync("tar", ["-czf", "-", name], { cwd: this.folder });
+    const file = "scripts/setup/pinned-node.json";
+    const pinned = JSON.parse(readFileSync(join(this.folder, file), "utf8")) as object;
+    this.write(file, JSON.stringify({ ...pinned, site, official: { [platform]: hash("sha256", archive) } }));
+    return archive;
   }
 
   write(file: string, text: string): void {
@@ -138,7 +156,7 @@ export class FakeClone {
     return run(join(this.folder, "bin/quorate"), args, { ...options, env });
   }
 
-  /** Runs src/main.ts as `npm start` would. */
+  /** Runs src/main.ts as an npm script would. `npm start` passes the argument `serve`. */
   start(options: Parameters<typeof run>[2] = {}, args: readonly string[] = []): Promise<CommandResult> {
     return this.#run("scripts/with-node.cjs", ["src/main.ts", ...args], options);
   }

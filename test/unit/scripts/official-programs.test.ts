@@ -4,7 +4,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { write } from "#scripts/package/files.ts";
-import { getOfficialNode, type OfficialNode, unpackOfficialNode } from "#scripts/package/official-node.ts";
+import {
+  getOfficialNode,
+  type OfficialNode,
+  unpackOfficialNode,
+} from "#scripts/package/official-programs.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
 
