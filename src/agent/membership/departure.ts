@@ -8,6 +8,7 @@ import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
 import {
   decideLeave,
+  holdShrink,
   type LeaderSurvey,
   type LeaveDecision,
   type LeaveGoal,
@@ -68,9 +69,13 @@ export class Departure {
     this.#urgentAtMs = clock.now() + timeoutMs / 2;
   }
 
-  /** Waits until the cluster has a quorum and accepts the credentials. Changes nothing. */
-  surveyLeader(): Promise<LeaderSurvey> {
-    return this.#poll(() => this.#cluster.surveyLeader());
+  /** Waits until the cluster accepts the credentials, and the members that are to stay are healthy. Changes nothing. */
+  async waitUntilShrinkable(size: number): Promise<void> {
+    await this.#poll(async () => {
+      const hold = holdShrink(size, await this.#cluster.surveyLeader());
+      if (hold !== undefined) throw toWaitError(hold);
+      return true;
+    });
   }
 
   /**
@@ -80,7 +85,7 @@ export class Departure {
    * @throws RefusedError
    */
   async leave({ name, isOwn, readSize }: LeaveRequest): Promise<readonly ReportedMember[] | undefined> {
-    const { members } = await this.surveyLeader();
+    const { members } = await this.#poll(() => this.#cluster.surveyLeader());
     const [member, ...duplicates] = members.filter((each) => each.name === name || each.id === name);
     if (member === undefined) {
       if (!isOwn) await this.#checkLeft(name, members);

@@ -63,8 +63,8 @@ export function leaveCluster(
 /** Lowers the token's size and removes the surplus members. */
 export function shrinkCluster(removal: Removal, size: number): Promise<void> {
   return removeMembers(removal, async (departure) => {
-    // Read the members first, so that the token keeps its size if the cluster has no quorum or rejects the credentials.
-    await departure.surveyLeader();
+    // Read the members first, so that the token keeps its size if the shrink cannot begin.
+    await departure.waitUntilShrinkable(size);
     await resizeToken(removal.token, size, true);
     await departure.shrink(size);
   });

@@ -19,9 +19,9 @@ To grow a cluster, the command only needs the join URL. It raises the token's si
 machines can join.
 
 To shrink a cluster, it also removes members one at a time, as \`quorate leave\` does, so it must be
-able to reach their client URLs. It removes unhealthy members first, and then those whose names sort
-last. To choose the members yourself, first run \`quorate leave --force\` for each. The command is
-safe to repeat.
+able to reach their client URLs. It removes the members whose names sort last, as Kubernetes does with
+pods, and waits while any other member is down. To choose the members yourself, first run
+\`quorate leave --force\` for each. The command is safe to repeat.
 
 Exit codes: 0 the token has that size, 1 the resize was rejected or timed out, 2 bad usage.
 `;

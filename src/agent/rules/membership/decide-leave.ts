@@ -28,11 +28,17 @@ export interface MemberRemovalGoal {
   readonly wantedSize?: number | "unknown" | undefined;
 }
 
+/** Wait, because the cluster already has fewer copies of its data than it should. */
+interface Hold {
+  readonly type: "hold";
+  readonly reason: string;
+  readonly advice: string;
+}
+
 export type LeaveDecision =
   | { readonly type: "done" }
   | { readonly type: "wait" | "reject"; readonly reason: string }
-  /** Wait, because the cluster already has fewer copies of its data than it should. */
-  | { readonly type: "hold"; readonly reason: string; readonly advice: string }
+  | Hold
   | { readonly type: "remove" | "elect"; readonly member: ReportedMember };
 
 /**
@@ -47,7 +53,7 @@ export function decideLeave(goal: LeaveGoal, seen: LeaderSurvey, isUrgent: boole
   // Wait instead of failing, because the agents may be about to disarm the alarm.
   if (seen.alarm !== undefined) return { type: "wait", reason: seen.alarm };
   if (member.isLearner) return { type: "remove", member };
-  const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : undefined;
+  const hold = "id" in goal ? holdForCopies(member, goal.wantedSize, seen) : holdShrink(goal.size, seen);
   if (hold !== undefined) return hold;
   const learner = findJoiningLearner(seen);
   if (learner !== undefined && !isUrgent)
@@ -78,13 +84,13 @@ function holdForCopies(
   member: ReportedMember,
   wantedSize: MemberRemovalGoal["wantedSize"],
   seen: LeaderSurvey,
-): LeaveDecision | undefined {
+): Hold | undefined {
   if (wantedSize === undefined) return undefined;
   const voters = listVoters(seen.members);
   const others = voters.filter(({ id }) => id !== member.id);
   const down = others.filter(({ id }) => !seen.healthy.has(id));
   const copies = others.length - down.length;
-  const hold = (cause: string, advice: string): LeaveDecision => ({
+  const hold = (cause: string, advice: string): Hold => ({
     type: "hold",
     reason: `${cause}, so without ${formatMemberLabel(member)} only ${plural(copies, "healthy member")} would have the data`,
     // Only suggest `--force` if the others would keep a quorum, because the flag does not override that check.
@@ -111,16 +117,38 @@ function holdForCopies(
 }
 
 /**
- * Picks the member that a shrink removes next: a joining learner, then an unhealthy member, and then the member whose
- * name sorts last, as a StatefulSet does.
+ * Holds a shrink back while a member that is to stay is down. Removing healthy members would then leave too few copies,
+ * and removing that member instead would keep one whose pod Kubernetes is about to delete.
  */
+export function holdShrink(size: number, seen: LeaderSurvey): Hold | undefined {
+  const members = sortForShrink(seen);
+  const down = members.slice(0, size).filter(({ id, isLearner }) => isLearner || !seen.healthy.has(id));
+  if (members.length <= size || down.length === 0) return undefined;
+  return {
+    type: "hold",
+    reason: `${down.map(formatMemberLabel).join(" and ")} would stay in the cluster, but ${down.length === 1 ? "is" : "are"} down or still joining`,
+    advice:
+      "first start or replace each member that is down; outside Kubernetes, you can also remove it with `quorate leave --name NAME`",
+  };
+}
+
+/** Picks the next of the members whose names sort last: a joining learner, then an unhealthy member, and then the last. */
 function findSurplusMember(size: number, seen: LeaderSurvey): ReportedMember | undefined {
-  const voters = listVoters(seen.members);
+  const surplus = sortForShrink(seen).slice(size);
+  return (
+    surplus.find(({ isLearner }) => isLearner) ??
+    surplus.findLast(({ id }) => !seen.healthy.has(id)) ??
+    surplus.at(-1)
+  );
+}
+
+/** Returns the voters and the joining learner in the order of a StatefulSet's pods, so that those who stay come first. */
+function sortForShrink(seen: LeaderSurvey): readonly ReportedMember[] {
   const learner = findJoiningLearner(seen);
-  if (voters.length >= size && learner !== undefined) return learner;
-  if (voters.length <= size) return undefined;
-  const sorted = voters.toSorted(compareByName);
-  return sorted.findLast(({ id }) => !seen.healthy.has(id)) ?? sorted.at(-1);
+  // A learner has no name in the member list until it has started.
+  const joining =
+    learner === undefined ? [] : [{ ...learner, name: learner.name || (seen.record?.name ?? "") }];
+  return [...listVoters(seen.members), ...joining].toSorted(compareByName);
 }
 
 function explainQuorumLoss(

@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { createAbortableClock } from "#agent/abort.ts";
 import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
+import { type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
 import { decideLeave, type LeaderSurvey, type LeaveGoal } from "#agent/rules/membership/decide-leave.ts";
 import { withLeft } from "#agent/rules/membership/join-record.ts";
 
@@ -96,12 +98,29 @@ test("a member still leaves after the learner that was in its way, and only the 
 test.for([
   ["e1* e10 e2 e9", "remove e10"],
   ["a b c d*", "elect a"],
-  ["a- b* c d", "remove a"],
+  ["a* b c d- e", "remove d"],
+  ["a- b* c d e", "hold a (1) would stay in the cluster, but is down or still joining"],
+  ["a* b+ c d e", "hold b (2) would stay in the cluster, but is down or still joining"],
+  ["a- b* c", "done"],
   ["a* b c d+", "remove d"],
   ["a* b c+", "done"],
   ["a* b c d?", "done"],
 ] as const)("when the members %s shrink to three, the step is: %s", ([members, step]) => {
   expect(decide({ size: 3 }, members).trim()).toBe(step);
+});
+
+test("a shrink does not lower the token's size while a member that would stay is down", async () => {
+  const stop = new AbortController();
+  const removal = {
+    cluster: { members: [] },
+    token: { read: () => expect.unreachable() },
+    leader: { surveyLeader: () => Promise.resolve(parseSurvey("a- b* c d e")), close: () => {} },
+    clock: createAbortableClock(stop.signal),
+    signal: stop.signal,
+    timeoutMs: 1000,
+    note: () => stop.abort(),
+  };
+  await expect(shrinkCluster(removal as unknown as Removal, 3)).rejects.toThrow("a (1) would stay");
 });
 
 test("an alarm delays a removal, but not the repetition of a finished one", () => {
