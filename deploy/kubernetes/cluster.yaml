@@ -1,5 +1,5 @@
 # A cluster of three members that find each other by the SRV records of a headless service. It needs no discovery service.
-# Its traffic is unencrypted, and only the network policy limits access. The variants in replace/ and tls/ use mutual TLS.
+# Its traffic is unencrypted, and only the network policy limits access. For production, use the chart in ../helm.
 apiVersion: v1
 kind: Service
 metadata:
@@ -116,6 +116,7 @@ spec:
             - --initial-advertise-peer-urls=http://$(NAME).$(DOMAIN):2380
             - --listen-client-urls=http://0.0.0.0:2379
             - --advertise-client-urls=http://$(NAME).$(DOMAIN):2379
+            - --auto-compaction-retention=1h
           env:
             - name: NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -1,4 +1,4 @@
-/** Kubernetes without nodes: the API server on a quorate cluster, and the controllers that create pods. */
+/** Kubernetes' control plane: the API server, and the controllers that create pods. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Found, findProgram, requireBoth } from "./binaries.ts";
@@ -28,6 +28,8 @@ export const kubernetes = find();
  * Starts the API server and the controllers.
  * @param place A separate network, since Kubernetes uses its default ports.
  * @param store The members' client URLs.
+ * @param serverFlags More flags for the API server, which override the usual ones.
+ * @param controllers The value of the controller manager's `--controllers`.
  * @returns a function that runs `kubectl` as an administrator and requires success.
  */
 export async function startKubernetes(
@@ -35,7 +37,8 @@ export async function startKubernetes(
   programs: Kubernetes,
   place: Place,
   store: readonly string[],
-  storeFlags: readonly string[] = [],
+  serverFlags: readonly string[] = [],
+  controllers = "statefulset-controller,deployment-controller,replicaset-controller",
 ): Promise<(...args: readonly string[]) => Promise<string>> {
   const file = (name: string): string => join(lab.dir, name);
   await lab.ok("openssl", [
@@ -65,24 +68,20 @@ export async function startKubernetes(
   ];
   const flags = [
     `--etcd-servers=${store.join(",")}`,
-    ...storeFlags,
     `--token-auth-file=${file("tokens.csv")}`,
     `--cert-dir=${file("apiserver")}`,
     "--bind-address=127.0.0.1",
     "--advertise-address=127.0.0.1",
     "--service-cluster-ip-range=10.0.0.0/24",
     "--authorization-mode=RBAC",
+    ...serverFlags,
   ];
   lab.start("kube-apiserver", programs.apiServer, [...accounts, ...flags], { place });
   const kubectl = async (...args: readonly string[]): Promise<string> =>
     lab.ok(programs.kubectl, ["--kubeconfig", file("admin.conf"), ...args], { place });
   await eventually("the API server is ready", () => kubectl("get", "--raw", "/readyz"), SLOW_POLL_MS);
 
-  const controllers = [
-    "--controllers=statefulset-controller,deployment-controller,replicaset-controller",
-    "--leader-elect=false",
-  ];
-  const own = ["--kubeconfig", file("admin.conf"), ...controllers];
+  const own = ["--kubeconfig", file("admin.conf"), `--controllers=${controllers}`, "--leader-elect=false"];
   lab.start("kube-controller-manager", programs.controllerManager, own, { place });
   return kubectl;
 }

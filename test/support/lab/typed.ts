@@ -10,7 +10,7 @@ export const SIGNED_HEADING = "## Watch a cluster heal itself";
 const CLUSTER_PAGE = "docs/cluster/by-hand.md";
 const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** A session that needs more than a shell names the site on which it runs. The tests of that site run its commands. */
-const SITES = ["server", "machines", "kubernetes", "workstation"] as const;
+const SITES = ["server", "machines", "kubelet", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 const WAIT = / +# repeat until ready$/;

@@ -1,0 +1,31 @@
+{{- if eq .Values.mode "cluster" }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "quorate.name" . }}-check-upgrade
+  {{- include "quorate.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels: {{- include "quorate.releaseLabels" . | nindent 8 }}
+    spec:
+      {{- include "quorate.podSpec" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: check
+          {{- include "quorate.container" . | nindent 10 }}
+          {{- include "quorate.hookResources" . | nindent 10 }}
+          command: [node, --input-type=module, --eval]
+          args:
+            - |
+              {{- .Files.Get "files/check-upgrade.js" | nindent 14 }}
+          env:
+            - { name: DOMAIN, value: {{ include "quorate.membersDomain" . }} }
+            - { name: REPLICAS, value: {{ quote .Values.cluster.replicas }} }
+{{- end }}

@@ -1,0 +1,18 @@
+{{- if eq .Values.mode "cluster" }}
+# Gives each pod a DNS name, which it keeps when its address changes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "quorate.name" . }}-members
+  {{- include "quorate.metadata" . | nindent 2 }}
+spec:
+  clusterIP: None
+  # Members must find each other before they are ready.
+  publishNotReadyAddresses: true
+  selector: {{- include "quorate.selectorLabels" . | nindent 4 }}
+  ports:
+    - { name: client, port: 2379 }
+    - { name: peer, port: 2380 }
+    - { name: agent, port: 2384 }
+    - { name: status, port: 2385 }
+{{- end }}

@@ -1,0 +1,71 @@
+{{- if eq .Values.mode "cluster" }}
+{{- $cluster := .Values.cluster }}
+{{- $env := merge (dict) .Values.env (include "quorate.clusterDefaults" . | fromYaml) }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "quorate.name" . }}
+  {{- include "quorate.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ $cluster.replicas }}
+  serviceName: {{ include "quorate.name" . }}-members
+  # Start all pods at once, because none of them becomes ready until a majority is running.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{- include "quorate.selectorLabels" . | nindent 6 }}
+  template:
+    metadata: {{- include "quorate.podMetadata" . | nindent 6 }}
+    spec:
+      {{- include "quorate.podSpec" . | nindent 6 }}
+      {{- include "quorate.placement" . | nindent 6 }}
+      terminationGracePeriodSeconds: 60
+      containers:
+        - name: etcd
+          {{- include "quorate.container" . | nindent 10 }}
+          args: [join, --, etcd]
+          env: {{- include "quorate.env" (list (include "quorate.clusterEnv" .) $env) | nindent 12 }}
+          envFrom:
+            # While the join URL is being replaced, its Secret has a second key.
+            {{- range list $cluster.existingSecret $cluster.backup.existingSecret | compact }}
+            - secretRef: { name: {{ quote . }} }
+            {{- end }}
+            {{- range .Values.extraEnvFrom }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
+            - { name: agent, containerPort: 2384 }
+            - { name: status, containerPort: 2385 }
+          # etcd does not run while its pod waits for a vacancy or takes part in a recovery, and a restart would
+          # interrupt both. So these two probes only check the agent, whose watchdog restarts an etcd that hangs.
+          startupProbe:
+            tcpSocket: { port: status }
+            periodSeconds: 2
+            failureThreshold: 150
+          livenessProbe:
+            tcpSocket: { port: status }
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet: { path: /readyz, port: status }
+            periodSeconds: 3
+            timeoutSeconds: 5
+          # Keep serving until every node has removed this pod from the Service.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "3"] }
+          resources: {{- toYaml $cluster.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/quorate }
+            - { name: tmp, mountPath: /tmp }
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  {{- include "quorate.volumeClaimTemplates" $cluster.persistence | nindent 2 }}
+{{- end }}

@@ -1,0 +1,173 @@
+/** Follows the guides for Kubernetes under a real kubelet, with test builds of the images. */
+import { appendFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, type TestContext, test } from "vitest";
+import { must } from "#lib/assert.ts";
+import { VERSION } from "#lib/version.ts";
+import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
+import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { namespaces } from "#test/support/lab/namespace.ts";
+import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
+import { shareAcrossTests } from "#test/support/lab/shared.ts";
+import { findSessions } from "#test/support/lab/typed.ts";
+import { typeStrictly } from "#test/support/lab/typist.ts";
+import { buildPackages } from "../guides/type-on-server.ts";
+import { IPV4, IPV6, type KubernetesNode, startKubelet } from "./kubelet.ts";
+
+const TAG = `${VERSION}-test`;
+const WHOLE_GUIDE_TIMEOUT_MS = 1_800_000;
+const DISASTER = "If every volume is lost";
+
+const images = shareAcrossTests((lab) => buildPackages(lab, "image"));
+
+function readSession(page: string): string {
+  const session = findSessions("kubelet").find(({ name }) => name.startsWith(page));
+  return must(session, () => `${page} has no commands for a kubelet`).text;
+}
+
+const [, getChart = "", install = "", connect = "", ...steps] = readSession("docs/cluster/helm.md")
+  .replace(`--app-version ${VERSION}`, `--app-version ${TAG}`)
+  .split(/^##+ /m);
+
+test("the chart's cluster keeps every acknowledged write through the guide, except those that a recovery gives up", {
+  timeout: WHOLE_GUIDE_TIMEOUT_MS,
+}, async (context) => {
+  const [lab, weed] = openLab(context, seaweedfs);
+  const node = await startWithChart(context, lab, IPV4);
+  const bucket = await startS3(lab, weed, { host: IPV4.node, place: node.place });
+  const settings = Object.entries(bucket.env).map(([name, value]) => `${name}=${value}\n`);
+  writeFileSync(join(lab.dir, "bucket.env"), settings.join(""));
+  await installWithWriter(node);
+  const clusterId = await waitUntilHealthy(node);
+  await waitForWrite(node);
+  const stranger = "unset ETCDCTL_CERT ETCDCTL_KEY; etcdctl get key";
+  await expect(node.kubectl("exec", "writer", "--", "sh", "-c", stranger)).rejects.toThrow("deadline");
+
+  for (const step of steps.filter((text) => text.includes("```console"))) {
+    const [title] = step.split("\n");
+    const before = await waitForWrite(node);
+    const output = await type(node, step);
+    const currentId = await waitUntilHealthy(node);
+    const writes = await waitForWrite(node);
+    const lost = await findLost(node, writes);
+    const pauseMs = findLongestPauseMs(writes.slice(before.length - 1));
+    record(`# ${title}: longest pause ${pauseMs} ms; ${lost.length} of ${writes.length} writes lost`);
+    if (title !== DISASTER) {
+      expect({ title, lost, clusterId: currentId }).toEqual({ title, lost: [], clusterId });
+      continue;
+    }
+    const [, announced = ""] = /those of revision \d+ \((\S+Z)\)/.exec(output) ?? [];
+    expect(Date.parse(announced), output).toBeGreaterThan(0);
+    expect(lost.filter(({ timeMs }) => timeMs < Date.parse(announced))).toEqual([]);
+  }
+});
+
+test("the chart installs, serves and upgrades with pods that only have IPv6 addresses", async (context) => {
+  const [lab] = openLab(context, namespaces);
+  const node = await startWithChart(context, lab, IPV6);
+  await installWithWriter(node);
+  expect(await node.kubectl("get", "pod", "etcd-0", "-o=jsonpath={.status.podIPs[*].ip}")).toMatch(
+    /^fd00:\S+$/,
+  );
+  await run(node, 'helm upgrade etcd "$CHART" --reuse-values --wait');
+  expect(await findLost(node, await waitForWrite(node))).toEqual([]);
+  await expectTokenInDns(node);
+});
+
+test("pods boot from SRV records, and store the tokens of the chart's front ends", async (context) => {
+  const [lab] = openLab(context, namespaces);
+  const node = await startWithChart(context, lab, IPV4);
+  const loaded = `$(ctr -n k8s.io images list -q | grep /quorate:${TAG})`;
+  await run(node, `ctr -n k8s.io images tag ${loaded} registry.example.com/quorate:${VERSION}`);
+  await type(node, readSession("docs/cluster/kubernetes.md"));
+  await type(node, readSession("docs/discovery/containers.md"));
+  await expectTokenInDns(node);
+
+  // A member that restarts on its volume does not wait until all three have DNS records.
+  await run(node, "kubectl scale statefulset/etcd --replicas 2 && kubectl wait --for=delete pod/etcd-2");
+  await run(node, "kubectl delete pod etcd-0 && kubectl rollout status statefulset/etcd");
+  expect(await node.kubectl("logs", "etcd-0", "--container=all-are-here")).toBe("");
+});
+
+async function startWithChart(context: TestContext, lab: Lab, network: typeof IPV4): Promise<KubernetesNode> {
+  const node = await startKubelet(context, lab, network, () => images(lab));
+  await type(node, getChart);
+  return node;
+}
+
+async function installWithWriter(node: KubernetesNode): Promise<void> {
+  await type(node, install + connect);
+  await run(node, `sed s/VERSION/${TAG}/ ${join(import.meta.dirname, "writer.yaml")} | kubectl create -f -`);
+}
+
+/** Creates a token through the HTTP Service, and looks it up through the DNS Service. */
+async function expectTokenInDns(node: KubernetesNode): Promise<void> {
+  const getAddress = (name: string) => node.kubectl("get", "service", name, "-o=jsonpath={.spec.clusterIP}");
+  const curl = `curl -fsS --noproxy '*' --resolve discovery:8087:${await getAddress("discovery")}`;
+  const url = await run(node, `${curl} 'discovery:8087/new?member=infra1=http://10.0.1.10:2380'`);
+  const domain = await run(node, `${curl} 'discovery:8087${new URL(url).pathname}?domain'`);
+  const dig = `dig +short @${await getAddress("discovery-dns")} SRV _etcd-server._tcp.${domain}`;
+  for (const transport of ["+notcp", "+tcp"])
+    expect(await run(node, `${dig} ${transport}`)).toContain(`2380 infra1.${domain}`);
+}
+
+/** Types a part of a guide, and returns all that it has printed. */
+async function type({ shell }: KubernetesNode, markdown: string): Promise<string> {
+  let output = "";
+  const mismatch = await typeStrictly(shell, markdown, (command, printed) => {
+    record(`$ ${command}\n${printed}`);
+    output += printed;
+  });
+  if (mismatch !== undefined)
+    console.error(
+      await shell.run("kubectl get pods; kubectl logs --prefix -l app.kubernetes.io/name=quorate"),
+    );
+  expect(mismatch).toBeUndefined();
+  return output.trim();
+}
+
+/** Runs a command that must succeed. */
+function run(node: KubernetesNode, command: string): Promise<string> {
+  return type(node, `<!-- test: $ ${command}\n… -->`);
+}
+
+function record(text: string): void {
+  const file = process.env["TRANSCRIPT"];
+  if (file !== undefined) appendFileSync(file, `${text}\n`);
+}
+
+/** Returns the cluster's ID. */
+function waitUntilHealthy({ kubectl }: KubernetesNode): Promise<string> {
+  const readId = async () =>
+    /^Cluster (\w+) .*is healthy/m.exec(await kubectl("exec", "etcd-0", "--", "quorate", "status"))?.[1];
+  return eventually("the cluster is healthy", readId, SLOW_POLL_MS);
+}
+
+interface Write {
+  readonly key: string;
+  /** When it was acknowledged. */
+  readonly timeMs: number;
+}
+
+/** Waits for the writer's next write, and returns all of its writes. */
+function waitForWrite({ kubectl }: KubernetesNode): Promise<readonly Write[]> {
+  const sinceMs = Date.now();
+  const read = async () => {
+    const writes = (await kubectl("logs", "writer", "--timestamps")).split("\n").map((line) => {
+      const [time = "", key = ""] = line.split(" ");
+      return { key, timeMs: Date.parse(time) };
+    });
+    return writes.some(({ timeMs }) => timeMs > sinceMs) ? writes : undefined;
+  };
+  return eventually("the cluster acknowledges a write", read, SLOW_POLL_MS);
+}
+
+async function findLost({ kubectl }: KubernetesNode, writes: readonly Write[]): Promise<readonly Write[]> {
+  const keys = await kubectl("exec", "writer", "--", "etcdctl", "get", "--prefix", "/writes/", "--keys-only");
+  const stored = new Set(keys.split("\n"));
+  return writes.filter(({ key }) => !stored.has(key));
+}
+
+function findLongestPauseMs(writes: readonly Write[]): number {
+  return Math.max(...writes.map(({ timeMs }, index) => timeMs - (writes[index - 1]?.timeMs ?? timeMs)));
+}
