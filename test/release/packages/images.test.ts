@@ -12,7 +12,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces } from "#test/support/lab/namespace.ts";
 import { ROOT, serveHttp } from "#test/unit/cli/support/command.ts";
 
-test("both images have the name that a kubelet asks for, and their programs run", async (context) => {
+test("the programs in both images run", async (context) => {
   const [lab] = openLab(
     context,
     requireBoth(namespaces, findProgram("rclone", [join(ROOT, ".cache/conda/bin")])),

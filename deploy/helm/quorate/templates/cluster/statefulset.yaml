@@ -18,7 +18,7 @@ spec:
     spec:
       {{- include "quorate.podSpec" . | nindent 6 }}
       {{- include "quorate.placement" . | nindent 6 }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 90
       containers:
         - name: etcd
           {{- include "quorate.container" . | nindent 10 }}
@@ -51,10 +51,11 @@ spec:
             httpGet: { path: /readyz, port: status }
             periodSeconds: 3
             timeoutSeconds: 5
-          # Keep serving until every node has removed this pod from the Service.
+          # A rollout stops this pod as soon as the previous one is ready, but DNS can return that pod's old address
+          # for 30 more seconds. Until then, the other members may need this one for their quorum.
           lifecycle:
             preStop:
-              exec: { command: [sleep, "3"] }
+              exec: { command: [sleep, "30"] }
           resources: {{- toYaml $cluster.resources | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/quorate }
