@@ -52,13 +52,14 @@ test("the chart's cluster keeps every acknowledged write through the guide, exce
     const lost = await findLost(node, writes);
     const pauseMs = findLongestPauseMs(writes.slice(before.length - 1));
     record(`# ${title}: longest pause ${pauseMs} ms; ${lost.length} of ${writes.length} writes lost`);
-    if (title !== DISASTER) {
-      expect({ title, lost, clusterId: currentId }).toEqual({ title, lost: [], clusterId });
-      continue;
-    }
-    const [, announced = ""] = /those of revision \d+ \((\S+Z)\)/.exec(output) ?? [];
-    expect(Date.parse(announced), output).toBeGreaterThan(0);
-    expect(lost.filter(({ timeMs }) => timeMs < Date.parse(announced))).toEqual([]);
+    // Only the recovery may start a new cluster, and it may only lose the writes after the moment in its plan.
+    const isRecovery = title === DISASTER;
+    const keptUntilMs = isRecovery ? parseRecoveredTime(output) : Infinity;
+    expect({
+      title,
+      lost: lost.filter(({ timeMs }) => timeMs < keptUntilMs),
+      isNewCluster: currentId !== clusterId,
+    }).toEqual({ title, lost: [], isNewCluster: isRecovery });
   }
 });
 
@@ -166,6 +167,11 @@ async function findLost({ kubectl }: KubernetesNode, writes: readonly Write[]): 
   const keys = await kubectl("exec", "writer", "--", "etcdctl", "get", "--prefix", "/writes/", "--keys-only");
   const stored = new Set(keys.split("\n"));
   return writes.filter(({ key }) => !stored.has(key));
+}
+
+function parseRecoveredTime(plan: string): number {
+  const time = /those of revision \d+ \((\S+Z)\)/.exec(plan)?.[1];
+  return Date.parse(must(time, () => `the plan names no moment: ${plan}`));
 }
 
 function findLongestPauseMs(writes: readonly Write[]): number {
