@@ -67,6 +67,7 @@ imagePullSecrets: []
 
 # The Service for clients. Like the pods, it is named after the release.
 service: { type: ClusterIP, annotations: {} }
+# Never change these two after the installation, because the volumes and the members depend on the names.
 fullnameOverride: ""
 clusterDomain: cluster.local
 

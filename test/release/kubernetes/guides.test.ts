@@ -52,25 +52,33 @@ test("the chart's cluster keeps every acknowledged write through the guide, exce
     const lost = await findLost(node, writes);
     const pauseMs = findLongestPauseMs(writes.slice(before.length - 1));
     record(`# ${title}: longest pause ${pauseMs} ms; ${lost.length} of ${writes.length} writes lost`);
-    // Only the recovery may start a new cluster, and it may only lose the writes after the moment in its plan.
+    // Only the recovery may start a new cluster, and it may only lose the writes after the revision in its plan.
     const isRecovery = title === DISASTER;
-    const keptUntilMs = isRecovery ? parseRecoveredTime(output) : Infinity;
+    const keptRevision = isRecovery ? parseRecoveredRevision(output) : Infinity;
     expect({
       title,
-      lost: lost.filter(({ timeMs }) => timeMs < keptUntilMs),
+      lost: lost.filter(({ revision }) => revision <= keptRevision),
       isNewCluster: currentId !== clusterId,
     }).toEqual({ title, lost: [], isNewCluster: isRecovery });
   }
 });
 
-test("the chart installs, serves and upgrades with pods that only have IPv6 addresses", async (context) => {
+test("the chart serves, and holds back unsafe upgrades, with pods that only have IPv6 addresses", async (context) => {
   const [lab] = openLab(context, namespaces);
   const node = await startWithChart(context, lab, IPV6);
   await installWithWriter(node);
   expect(await node.kubectl("get", "pod", "etcd-0", "-o=jsonpath={.status.podIPs[*].ip}")).toMatch(
     /^fd00:\S+$/,
   );
-  await run(node, 'helm upgrade etcd "$CHART" --reuse-values --wait');
+  const upgrade = 'helm upgrade etcd "$CHART" --reuse-values';
+  await run(node, `${upgrade} && helm upgrade discovery "$CHART" --reuse-values`);
+  const readReason = "kubectl logs job/etcd-check-upgrade";
+  expect(await run(node, `! ${upgrade} --set cluster.replicas=5 && ${readReason}`)).toContain("resize 5");
+  // The hook either waits for the pod's successor or gives up, but it never passes while the old pod is still there.
+  const readUid = () => node.kubectl("get", "pod", "etcd-0", "-o=jsonpath={.metadata.uid}");
+  const terminating = await readUid();
+  await run(node, `kubectl delete pod etcd-0 --wait=false; ${upgrade} || ${readReason}`);
+  expect(await readUid()).not.toBe(terminating);
   expect(await findLost(node, await waitForWrite(node))).toEqual([]);
   await expectTokenInDns(node);
 });
@@ -146,6 +154,7 @@ function waitUntilHealthy({ kubectl }: KubernetesNode): Promise<string> {
 
 interface Write {
   readonly key: string;
+  readonly revision: number;
   /** When it was acknowledged. */
   readonly timeMs: number;
 }
@@ -155,8 +164,9 @@ function waitForWrite({ kubectl }: KubernetesNode): Promise<readonly Write[]> {
   const sinceMs = Date.now();
   const read = async () => {
     const writes = (await kubectl("logs", "writer", "--timestamps")).split("\n").map((line) => {
-      const [time = "", key = ""] = line.split(" ");
-      return { key, timeMs: Date.parse(time) };
+      const [time = "", key = "", response = ""] = line.split(" ");
+      const { header } = JSON.parse(response) as { header: { revision: number } };
+      return { key, revision: header.revision, timeMs: Date.parse(time) };
     });
     return writes.some(({ timeMs }) => timeMs > sinceMs) ? writes : undefined;
   };
@@ -169,9 +179,9 @@ async function findLost({ kubectl }: KubernetesNode, writes: readonly Write[]): 
   return writes.filter(({ key }) => !stored.has(key));
 }
 
-function parseRecoveredTime(plan: string): number {
-  const time = /those of revision \d+ \((\S+Z)\)/.exec(plan)?.[1];
-  return Date.parse(must(time, () => `the plan names no moment: ${plan}`));
+function parseRecoveredRevision(plan: string): number {
+  const revision = /Its keys will be those of revision (\d+)/.exec(plan)?.[1];
+  return Number(must(revision, () => `the plan names no revision: ${plan}`));
 }
 
 function findLongestPauseMs(writes: readonly Write[]): number {

@@ -17,6 +17,7 @@ test.for([
   [`${CLUSTER},replicas=5`, "replicas"],
   [`${CLUSTER},cluster.replicas=2`, "1, 3, 5, 7"],
   [`${CLUSTER},cluster.backup.to=backups`, "does not match"],
+  [`${CLUSTER},cluster.backup.to=/tmp/backups`, "is on no volume"],
   [`${CLUSTER},cluster.persistence.size=8GB`, "does not match"],
   [`${CLUSTER},env.ETCD_DATA_DIR=/tmp`, "the chart sets ETCD_DATA_DIR itself"],
   [`${CLUSTER},fullnameOverride=etcd.example`, "cannot name a Service"],

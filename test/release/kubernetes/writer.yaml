@@ -18,7 +18,8 @@ spec:
         - |
           while sleep 0.1; do
             count=$((count + 1))
-            etcdctl put /writes/$count value --command-timeout 1s > /dev/null 2>&1 && echo /writes/$count
+            response=$(etcdctl put /writes/$count value --command-timeout 1s -w json 2> /dev/null) &&
+              echo /writes/$count "$response"
           done
       env:
         - { name: ETCDCTL_ENDPOINTS, value: "https://etcd:2379" }

@@ -54,7 +54,7 @@ All settings are variables instead of flags, so that the commands which `kubectl
 {{- $own := first . | fromYamlArray }}
 {{- $given := last . }}
 {{- range $own }}
-{{- if get $given .name }}
+{{- if hasKey $given .name }}
 {{- fail (printf "the chart sets %s itself; remove it from env, and see `helm show values` for the values that you can set" .name) }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,13 @@
 {{- if eq .Values.mode "cluster" }}
 {{- $cluster := .Values.cluster }}
 {{- $env := merge (dict) .Values.env (include "quorate.clusterDefaults" . | fromYaml) }}
+{{- $isMounted := false }}
+{{- range .Values.extraVolumeMounts }}
+{{- $isMounted = or $isMounted (hasPrefix (print (clean .mountPath) "/") (print $cluster.backup.to "/")) }}
+{{- end }}
+{{- if and (hasPrefix "/" $cluster.backup.to) (not $isMounted) }}
+{{- fail (printf "cluster.backup.to is %s, which is on no volume; add one to extraVolumes and extraVolumeMounts" $cluster.backup.to) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

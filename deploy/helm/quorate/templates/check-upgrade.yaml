@@ -1,11 +1,11 @@
-{{- if eq .Values.mode "cluster" }}
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "quorate.name" . }}-check-upgrade
   {{- include "quorate.metadata" . | nindent 2 }}
   annotations:
-    helm.sh/hook: pre-upgrade,pre-rollback
+    # Not before a rollback, because a failed hook would leave the release locked in the state pending-rollback.
+    helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
@@ -26,6 +26,7 @@ spec:
             - |
               {{- .Files.Get "files/check-upgrade.js" | nindent 14 }}
           env:
-            - { name: DOMAIN, value: {{ include "quorate.membersDomain" . }} }
+            - { name: MODE, value: {{ .Values.mode }} }
+            - { name: NAME, value: {{ include "quorate.name" . | quote }} }
+            - { name: DOMAIN, value: {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }} }
             - { name: REPLICAS, value: {{ quote .Values.cluster.replicas }} }
-{{- end }}

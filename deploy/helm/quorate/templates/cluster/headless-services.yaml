@@ -15,4 +15,17 @@ spec:
     - { name: peer, port: 2380 }
     - { name: agent, port: 2384 }
     - { name: status, port: 2385 }
+---
+# Lists only the pods that are ready and not terminating, for the check before an upgrade.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "quorate.name" . }}-ready
+  {{- include "quorate.metadata" . | nindent 2 }}
+spec:
+  clusterIP: None
+  ipFamilyPolicy: SingleStack
+  selector: {{- include "quorate.selectorLabels" . | nindent 4 }}
+  ports:
+    - { name: status, port: 2385 }
 {{- end }}
