@@ -208,7 +208,7 @@ async function planWhenSettled(io: RecoveryIo, wanted: Omit<RecoveryRequest, "re
 function chooseSettleMs(
   decision: RecoveryDecision,
   { machines }: MachineSurvey,
-  { time, from }: RecoveryRequest,
+  { time, from, size = 0 }: RecoveryRequest,
   waitMs: number,
 ): number {
   const hasMajority = (
@@ -232,6 +232,8 @@ function chooseSettleMs(
   if (decision.type === "no-answer" || (decision.type === "no-source" && decision.sources.length === 0))
     return waitMs;
   if (decision.type !== "plan" || time !== undefined || from !== undefined) return 0;
+  // After the token was lost, a machine that has not announced itself yet may have newer data than the backup.
+  if (decision.source.backup !== undefined && machines.length < size) return Math.max(waitMs, ELECTION_MS);
   const mayVote = (machine: AnsweringMachine): boolean =>
     (machine.member !== undefined || machine.activity.type === "starting") && !isAtNewAddress(machine);
   return hasMajority(decision.source.machine, mayVote) ? ELECTION_MS : 0;

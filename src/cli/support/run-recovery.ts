@@ -82,13 +82,11 @@ export async function runRecovery(
   try {
     const agents = await openAgents(values, signal);
     const { token, usesService } = agents;
-    // Without the wait, the plan would choose this machine's backup before a machine with newer data is known.
-    if (usesService && (await createIfLost(token, values)))
-      await createAbortableClock(signal).sleep(TOKEN_RETRY_MS);
+    const isCreated = usesService && (await createIfLost(token, values));
     await recoverCluster(
       {
         ...createIo(agents, values, signal, "not_recovered"),
-        waitMs: values.wait,
+        waitMs: isCreated ? Math.max(values.wait, TOKEN_RETRY_MS) : values.wait,
         confirmGone: async ({ label }) =>
           !values.yes &&
           (await promptUser(`If ${label} is switched off or destroyed, type its name: `)) === label,
