@@ -3,6 +3,8 @@
 # that the kubelet would change, and writes the settings of the node's programs to the current folder.
 # It needs NODE_ADDRESS, POD_NETWORK, DEFAULT_ROUTE and SANDBOX_IMAGE.
 set -eu
+# The first process of a PID namespace would otherwise ignore Ctrl-C.
+trap exit INT TERM
 
 mount --make-rshared /
 for cgroup in $(findmnt --noheadings --list --types cgroup,cgroup2 --output TARGET); do
