@@ -5,6 +5,7 @@
 
 import { decodeBase64 } from "#lib/bytes/base64.ts";
 import { Code } from "../proto/rpc-error.ts";
+import { getHeaderListBytes } from "../server/header-size.ts";
 
 export interface RequestHead {
   readonly method: string;
@@ -50,9 +51,6 @@ export const METADATA_NAMES = [
   "x-quorate-connection",
 ] as const;
 export type MetadataName = (typeof METADATA_NAMES)[number];
-
-/** Headers up to this size are part of a request's fixed cost. */
-export const ORDINARY_HEAD_BYTES = 2048;
 
 const GRPC = "application/grpc";
 /** A token without upper-case letters (RFC 9110 §5.6.2). */
@@ -109,14 +107,6 @@ export function parseRequestHead(headers: readonly string[]): RequestHead | unde
     bytes: getHeaderListBytes(headers),
     grpc,
   };
-}
-
-/**
- * Returns the size of a header list: the lengths of its names and values, plus 32 bytes for each pair (RFC 9113
- * §6.5.2).
- */
-export function getHeaderListBytes(headers: readonly string[]): number {
-  return headers.reduce((bytes, text) => bytes + text.length + 16, 0);
 }
 
 /** Returns all values of a header in order. `name` must be in lower case. */

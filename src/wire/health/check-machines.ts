@@ -1,13 +1,8 @@
 /** The findings about machines that may well be serving: their crashes, certificates, clocks and versions. Pure. */
+import { EXPIRES_SOON_DAYS, EXPIRES_SOON_SHARE } from "../pki/expiry.ts";
 import type { CertificateFacts, ClockFacts, MachineFacts, MemberFacts } from "./facts.ts";
 import { type Cause, createFinding, type Finding, formatMinute } from "./finding.ts";
-import {
-  CLOCK_DIFFERENCE_MAX_MS,
-  CRASHES,
-  EXPIRES_SOON_DAYS,
-  EXPIRES_SOON_SHARE,
-  MINOR_VERSIONS_APART_MAX,
-} from "./thresholds.ts";
+import { CLOCK_DIFFERENCE_MAX_MS, CRASHES, MINOR_VERSIONS_APART_MAX } from "./thresholds.ts";
 
 const DAY_MS = 86_400_000;
 /** A clock reading with a larger margin of error is reported as a range. */

@@ -13,11 +13,6 @@ export const QUOTA_SHARES = {
 /** etcd warns about clocks that differ by more than this. */
 export const CLOCK_DIFFERENCE_MAX_MS = 1000;
 
-/** A certificate "expires soon" in this many last days, which leaves enough time for a manual renewal. */
-export const EXPIRES_SOON_DAYS = 30;
-/** A short-lived certificate only expires soon in this last share of its lifetime. */
-export const EXPIRES_SOON_SHARE = 0.1;
-
 /** etcd supports this difference between its members' minor versions, for upgrades. */
 export const MINOR_VERSIONS_APART_MAX = 1;
 

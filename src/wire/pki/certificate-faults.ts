@@ -3,9 +3,9 @@
 import type { X509Certificate } from "node:crypto";
 import { toLegacyCertificate } from "#lib/node-tls.ts";
 import { plural } from "#lib/plural.ts";
-import { EXPIRES_SOON_DAYS } from "../health/thresholds.ts";
 import type { CertificateFaultCode } from "./certificate-fault-code.ts";
 import { listCertificateNames, matchesHost } from "./certificate-names.ts";
+import { EXPIRES_SOON_DAYS } from "./expiry.ts";
 
 export interface CertificateFault {
   /** A stable identifier, such as `expired`. */

@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
-import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "../grpc/request-head.ts";
+import { getHeaderListBytes, ORDINARY_HEAD_BYTES } from "./header-size.ts";
 
 /**
  * A connection with more pending requests than this is closed. Pausing it would come too late, because one chunk of

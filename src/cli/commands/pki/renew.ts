@@ -2,7 +2,6 @@
 
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { duration } from "#lib/flags/flags.ts";
-import { EXPIRES_SOON_DAYS } from "#wire/health/thresholds.ts";
 import {
   addDerList,
   isRevoked,
@@ -11,6 +10,7 @@ import {
   renewCertificate,
 } from "#wire/pki/authority.ts";
 import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
+import { EXPIRES_SOON_DAYS } from "#wire/pki/expiry.ts";
 import { isSignedBy, readCertificates } from "#wire/pki/key-pair.ts";
 import { DIR } from "./issue.ts";
 

@@ -5,7 +5,8 @@
 
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { FNV_OFFSET_BASIS, fnvFinish, fnvStep } from "#lib/bytes/fnv.ts";
-import { ORDINARY_HEAD_BYTES, parseRequestHead, type RequestHead } from "../request-head.ts";
+import { ORDINARY_HEAD_BYTES } from "#wire/server/header-size.ts";
+import { parseRequestHead, type RequestHead } from "../request-head.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 
 /** The size of the cache. It must be a power of two. */
