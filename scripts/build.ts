@@ -28,7 +28,7 @@ const THREADS = globSync("src/{agent,etcd,node}/**/*-thread.ts", { cwd: root });
 /** The child process in which a node checks a received database. */
 const CHECK = "src/etcd/storage/transfer/check-process.ts";
 /** A separate program, which `quorate up` starts. */
-const RELAY = "src/tools/up/relay.ts";
+const RELAY = "src/local-cluster/relay.ts";
 /**
  * The child process of an agent. Its file name is the same in every build, so that a running agent still finds it after
  * an upgrade.

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "#lib/assert.ts";
-import { ClusterFolder } from "#tools/up/folder.ts";
-import { probeToken } from "#tools/up/probe.ts";
+import { ClusterFolder } from "#local-cluster/folder.ts";
+import { probeToken } from "#local-cluster/probe.ts";
 import type { Run } from "../run.ts";
 import type { Checkout } from "./checkout.ts";
 

@@ -1,7 +1,7 @@
 /** Builds the reference page of `quorate ctl`, as a list of Markdown blocks. */
-import { type Commands, listExamples } from "#tools/ctl/command.ts";
-import { CTL_COMMANDS, CTL_ROOT } from "#tools/ctl/commands.ts";
-import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
+import { type Commands, listExamples } from "#cli/ctl/command.ts";
+import { CTL_COMMANDS, CTL_ROOT } from "#cli/ctl/commands.ts";
+import { GLOBAL_FLAGS } from "#cli/ctl/global-flags.ts";
 import { code, codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";
 
 const GLOBAL_FLAGS_INTRODUCTION = `## Global flags

@@ -31,7 +31,9 @@ test("the API's reference names every method, option and result field", () => {
 });
 
 test("each error code in the API's reference is thrown with the class that it names", () => {
-  const sources = globSync("src/{client,tools/up,wire/client,lib}/**/*.ts", { cwd: ROOT }).map(read).join("");
+  const sources = globSync("src/{client,local-cluster,wire/client,lib}/**/*.ts", { cwd: ROOT })
+    .map(read)
+    .join("");
   const rows = [...REFERENCE.matchAll(/^\| `(\w+Error)` +\|(.+?)\|/gm)].flatMap(([, kind, codes = ""]) =>
     (codes.match(/\w+/g) ?? []).map((code) => ({ kind, code })),
   );

@@ -1,9 +1,10 @@
-/** `quorate ctl`: the operator's commands, which live in `src/tools/ctl`. */
+/** `quorate ctl`: the operator's commands, which live in `src/cli/ctl`. */
+
+import { type CommandEntry, type CommandGroup, listExamples } from "#cli/ctl/command.ts";
+import { CTL_ROOT } from "#cli/ctl/commands.ts";
+import { runCtl } from "#cli/ctl/ctl.ts";
+import { GLOBAL_FLAGS } from "#cli/ctl/global-flags.ts";
 import { withoutVariable, withVariablePrefix } from "#lib/flags/flags.ts";
-import { type CommandEntry, type CommandGroup, listExamples } from "#tools/ctl/command.ts";
-import { CTL_ROOT } from "#tools/ctl/commands.ts";
-import { runCtl } from "#tools/ctl/ctl.ts";
-import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
 import { type Command, hideCommandLine, printHelp } from "../support/command.ts";
 import { formatManual, type Manual } from "../support/manual.ts";
 

@@ -1,5 +1,13 @@
 /** `quorate doctor`: explains why a cluster does not form or is unhealthy, and how to fix it. */
 import { openAgentAccess } from "#agent/api/operator-access.ts";
+import { chooseTls } from "#cli/doctor/choose-tls.ts";
+import { diagnose } from "#cli/doctor/diagnose.ts";
+import type { LocalService } from "#cli/doctor/diagnose-service.ts";
+import type { ServiceUnit } from "#cli/doctor/files/unit.ts";
+import { error, type ReportSection, unchecked } from "#cli/doctor/finding.ts";
+import { requireExpectedError } from "#cli/doctor/node-messages.ts";
+import { countFindings, describeReport, isHealthy } from "#cli/doctor/report.ts";
+import { readSubject } from "#cli/doctor/subject.ts";
 import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
 import { isJoinUrl } from "#client/signed/join-url.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
@@ -8,14 +16,6 @@ import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { chooseTls } from "#tools/doctor/choose-tls.ts";
-import { diagnose } from "#tools/doctor/diagnose.ts";
-import type { LocalService } from "#tools/doctor/diagnose-service.ts";
-import type { ServiceUnit } from "#tools/doctor/files/unit.ts";
-import { error, type ReportSection, unchecked } from "#tools/doctor/finding.ts";
-import { requireExpectedError } from "#tools/doctor/node-messages.ts";
-import { countFindings, describeReport, isHealthy } from "#tools/doctor/report.ts";
-import { readSubject } from "#tools/doctor/subject.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
 import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";

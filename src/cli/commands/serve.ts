@@ -68,7 +68,7 @@ export const serve: Command = {
       ownsProcess: true,
       signInLink,
       async diagnoseZone(zone) {
-        const doctor = await loadLate(() => import("#tools/doctor/diagnose-zone.ts"));
+        const doctor = await loadLate(() => import("#cli/doctor/diagnose-zone.ts"));
         return doctor.diagnoseZone(zone, options.publicHost !== undefined, DNS_TIMEOUT_MS);
       },
     });

@@ -4,6 +4,7 @@ import { openAgentAccess } from "#agent/api/operator-access.ts";
 import { formatAge } from "#agent/recovery/format-plan.ts";
 import { assessCluster, type ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
 import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
+import { chooseClusterState, listMachines, type MachineRow } from "#cli/doctor/summarize-cluster.ts";
 import { findJoinUrl } from "#client/signed/find-join-url.ts";
 import { isJoinUrl, isSigned, toPageUrl } from "#client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
@@ -15,10 +16,9 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { chooseClusterState, listMachines, type MachineRow } from "#tools/doctor/summarize-cluster.ts";
-import { isServed, locateFolder, sendControlRequest } from "#tools/up/control-socket.ts";
-import type { ClusterFolder } from "#tools/up/folder.ts";
-import { describeRole, formatStatusTable, type LocalVerdict } from "#tools/up/table.ts";
+import { isServed, locateFolder, sendControlRequest } from "#local-cluster/control-socket.ts";
+import type { ClusterFolder } from "#local-cluster/folder.ts";
+import { describeRole, formatStatusTable, type LocalVerdict } from "#local-cluster/table.ts";
 import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import { formatCountdown } from "#wire/health/check-availability.ts";
 import { defineCommand } from "../support/command.ts";
@@ -137,7 +137,7 @@ async function showToken(url: string, values: FlagValues<MergedGroups<typeof FLA
     throw new UsageError("--cert and --key must be set together");
   const subject = { tokenUrls: [url], domains: [], endpoints: [], dataDirs: [], nodes: [], services: [] };
   // Only this case needs doctor, which brings the DNS library and much of the agent.
-  const { diagnose } = await import("#tools/doctor/diagnose.ts");
+  const { diagnose } = await import("#cli/doctor/diagnose.ts");
   const sections = await diagnose(subject, {
     tls: { caFile: values.cacert, certFile: values.cert, keyFile: values.key },
     peerTls: { caFile: values.peerCacert, certFile: values.peerCert, keyFile: values.peerKey },

@@ -3,12 +3,12 @@ import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
+import { readEnvironmentFile } from "#cli/doctor/files/environment-file.ts";
 import { parseKeys } from "#discovery/access/key-file.ts";
 import { isExposed, readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readForeignFile } from "#lib/files/foreign-files.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { readEnvironmentFile } from "#tools/doctor/files/environment-file.ts";
 import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 
 /** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */

@@ -1,9 +1,9 @@
 /** Asks the operator before a command changes a cluster. */
 import type { Socket } from "node:net";
+import { readNextLine } from "#cli/ctl/input.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { readNextLine } from "#tools/ctl/input.ts";
 
 /** @throws RefusedError with this code, unless the operator types "yes". */
 export async function confirmPlan(code: ErrorCode): Promise<void> {

@@ -1,7 +1,8 @@
 /** Explains a word that is not one of quorate's commands. */
+
+import { CTL_COMMANDS } from "#cli/ctl/commands.ts";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
-import { CTL_COMMANDS } from "#tools/ctl/commands.ts";
 
 const START =
   "use `quorate up` for a local cluster, `quorate serve` for the service, or `quorate node` for a member";

@@ -5,12 +5,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
+import type { Finding, ReportSection } from "#cli/doctor/finding.ts";
 import { findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import type { Finding, ReportSection } from "#tools/doctor/finding.ts";
 
 /** Zonemaster rejects private and documentation addresses, so these are from the test ranges of AMPRNet and 6bone. */
 const ROOT = "44.128.0.1";

@@ -1,4 +1,9 @@
 import { expect, test } from "vitest";
+import { readFlags } from "#cli/ctl/command-line/etcdctl-dialect.ts";
+import { CTL_ROOT } from "#cli/ctl/commands.ts";
+import { findCommand } from "#cli/ctl/ctl.ts";
+import { GLOBAL_FLAGS } from "#cli/ctl/global-flags.ts";
+import { splitWords } from "#cli/ctl/split-words.ts";
 import { CLI_COMMANDS } from "#cli/run.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
@@ -7,11 +12,6 @@ import { must } from "#lib/assert.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { readFlags } from "#tools/ctl/command-line/etcdctl-dialect.ts";
-import { CTL_ROOT } from "#tools/ctl/commands.ts";
-import { findCommand } from "#tools/ctl/ctl.ts";
-import { GLOBAL_FLAGS } from "#tools/ctl/global-flags.ts";
-import { splitWords } from "#tools/ctl/split-words.ts";
 import { loadAllManuals } from "./support/all-manuals.ts";
 import { runHere } from "./support/run-here.ts";
 

@@ -5,7 +5,7 @@ import { read, tracked } from "./support/files.ts";
 
 const messages = read("docs/reference/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
 const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
-const isDoctor = (file: string): boolean => file.startsWith("src/tools/doctor/");
+const isDoctor = (file: string): boolean => file.startsWith("src/cli/doctor/");
 
 test("every listed message is in quorate's code or is reproduced by a test", () => {
   // Doctor and comments only quote messages.

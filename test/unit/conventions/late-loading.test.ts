@@ -37,8 +37,8 @@ const AT_START = [
  */
 const GUARDED = [
   "src/agent/member/process/spawn-member.ts",
-  "src/tools/up/local-supervisor.ts",
-  "src/tools/up/private-network.ts",
+  "src/local-cluster/local-supervisor.ts",
+  "src/local-cluster/private-network.ts",
   "src/lib/start-thread.ts",
   "src/wire/web/documents.ts",
 ];

@@ -16,5 +16,5 @@ test("the node does not load undici, and ctl loads neither undici nor node:tls",
   expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
   // The Prometheus client's entry point loads node:tls.
   expect(costlyModules(load("node/start.ts"))).not.toContain("undici");
-  expect(costlyModules(load("tools/ctl/ctl.ts"))).toEqual([]);
+  expect(costlyModules(load("cli/ctl/ctl.ts"))).toEqual([]);
 });

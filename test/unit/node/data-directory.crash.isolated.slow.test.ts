@@ -8,6 +8,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { type BuildInput, buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import { copyMember } from "#cli/ctl/commands/backup.ts";
 import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
 import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
 import { restoreMember } from "#etcd/data-dir/restore-member.ts";
@@ -34,7 +35,6 @@ import {
   takeSnapshot,
   type V3State,
 } from "#test/unit/etcd/state/support/v3-model.ts";
-import { copyMember } from "#tools/ctl/commands/backup.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 

@@ -3,6 +3,7 @@
 import { BOTH_JOIN_URLS } from "#agent/rules/machine-status.ts";
 import { adoptCluster, createSuccessor } from "#agent/token/adopt-cluster.ts";
 import { formatSettings } from "#agent/token/report-cluster.ts";
+import { classifyReach } from "#cli/doctor/hosts.ts";
 import { defineCommand, printNote, syncOutput } from "#cli/support/command.ts";
 import { openSignedToken, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
 import { toTokenSettings } from "#cli/support/service-flags.ts";
@@ -13,7 +14,6 @@ import type { SignedToken } from "#client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { classifyReach } from "#tools/doctor/hosts.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { ADOPT_FLAGS, type AdoptValues } from "./adopt-flags.ts";

@@ -3,9 +3,9 @@
  * URLs, so whatever has published those names so far, such as a DNS token, has to stay.
  */
 import { isIP } from "node:net";
+import { classifyReach, getUrlHost } from "#cli/doctor/hosts.ts";
 import { normalizeDnsName } from "#discovery/rules/domain-name.ts";
 import { UsageError } from "#lib/errors.ts";
-import { classifyReach, getUrlHost } from "#tools/doctor/hosts.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const SEE_GUIDE = "see `quorate docs cluster/adopt a-cluster-that-booted-from-dns`";

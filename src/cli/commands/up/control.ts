@@ -3,7 +3,7 @@ import { type Command, defineCommand } from "#cli/support/command.ts";
 import { UsageError } from "#lib/errors.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
 import { rejectEmpty } from "#lib/flags/secret-flags.ts";
-import { type ControlAction, locateFolder, sendControlRequest } from "#tools/up/control-socket.ts";
+import { type ControlAction, locateFolder, sendControlRequest } from "#local-cluster/control-socket.ts";
 
 export const CONTROL_COMMANDS = {
   kill: defineControlCommand("kill", "kill a member with SIGKILL", "leader"),

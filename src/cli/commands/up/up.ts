@@ -23,7 +23,7 @@ import {
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { type LiveLines, openLiveLines } from "#lib/terminal/live-lines.ts";
-import { describeChanges } from "#tools/up/changes.ts";
+import { describeChanges } from "#local-cluster/changes.ts";
 import {
   type ControlRequest,
   checkNotRunning,
@@ -31,20 +31,20 @@ import {
   FOLDER_VARIABLE,
   serveControlSocket,
   shortenPath,
-} from "#tools/up/control-socket.ts";
-import type { BackupSource, Drill } from "#tools/up/drill.ts";
-import { ClusterFolder } from "#tools/up/folder.ts";
-import { listOpenTokenHints, listRestoredHints, listSignedHints } from "#tools/up/hints.ts";
-import { HIDDEN_VARIABLES } from "#tools/up/inherited-variables.ts";
-import { LocalCluster } from "#tools/up/local-cluster.ts";
-import { LAUNCHER } from "#tools/up/local-supervisor.ts";
-import { getFounders, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#tools/up/plan.ts";
-import type { ProcessStatus } from "#tools/up/process-state.ts";
-import { runCommand, signalToExitCode } from "#tools/up/run-command.ts";
-import { Destroyer } from "#tools/up/signed/destroyer.ts";
-import { Keyboard } from "#tools/up/signed/keyboard.ts";
-import type { SignedAccess } from "#tools/up/signed/signed-access.ts";
-import { assessLocalCluster, formatStatusTable } from "#tools/up/table.ts";
+} from "#local-cluster/control-socket.ts";
+import type { BackupSource, Drill } from "#local-cluster/drill.ts";
+import { ClusterFolder } from "#local-cluster/folder.ts";
+import { listOpenTokenHints, listRestoredHints, listSignedHints } from "#local-cluster/hints.ts";
+import { HIDDEN_VARIABLES } from "#local-cluster/inherited-variables.ts";
+import { LocalCluster } from "#local-cluster/local-cluster.ts";
+import { LAUNCHER } from "#local-cluster/local-supervisor.ts";
+import { getFounders, HEALING_SIZE_MIN, MEMBERS_MAX, type Plan } from "#local-cluster/plan.ts";
+import type { ProcessStatus } from "#local-cluster/process-state.ts";
+import { runCommand, signalToExitCode } from "#local-cluster/run-command.ts";
+import { Destroyer } from "#local-cluster/signed/destroyer.ts";
+import { Keyboard } from "#local-cluster/signed/keyboard.ts";
+import type { SignedAccess } from "#local-cluster/signed/signed-access.ts";
+import { assessLocalCluster, formatStatusTable } from "#local-cluster/table.ts";
 import { CONTROL_COMMANDS } from "./control.ts";
 
 const POLL_MS = 500;
@@ -250,13 +250,13 @@ function readBackupSource(
 }
 
 async function loadDrill(folder: ClusterFolder, source: BackupSource): Promise<Drill> {
-  const loaded = await import("#tools/up/drill.ts");
+  const loaded = await import("#local-cluster/drill.ts");
   return new loaded.Drill(folder, source);
 }
 
 /** Imports the code for certificates on demand, because it is slow to load, and unsigned clusters do not need it. */
 async function loadSignedAccess(folder: ClusterFolder): Promise<SignedAccess> {
-  const loaded = await import("#tools/up/signed/signed-access.ts");
+  const loaded = await import("#local-cluster/signed/signed-access.ts");
   return new loaded.SignedAccess(folder);
 }
 

@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import type { ReportSection } from "#cli/doctor/finding.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
-import type { ReportSection } from "#tools/doctor/finding.ts";
 import { containing, QUORATE } from "./examine.ts";
 
 const PARENT = "192.0.2.1";

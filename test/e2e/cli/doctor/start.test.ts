@@ -18,7 +18,7 @@ import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { openSmallDisk, smallDisks } from "#test/support/lab/small-disk.ts";
-import { buildMemberCommand, examine, getFreeUrl, listCodes } from "#test/unit/tools/doctor/support.ts";
+import { buildMemberCommand, examine, getFreeUrl, listCodes } from "#test/unit/cli/doctor/support.ts";
 import { containing, QUORATE } from "./examine.ts";
 
 const examineCodes = async (command: readonly string[]): Promise<string[]> =>

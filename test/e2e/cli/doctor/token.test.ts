@@ -1,6 +1,7 @@
 /** Doctor compares tokens with real clusters. */
 
 import { expect, test } from "vitest";
+import type { Finding } from "#cli/doctor/finding.ts";
 import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
 import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
@@ -24,8 +25,7 @@ import {
   examine,
   getFreeUrl,
   listCodes,
-} from "#test/unit/tools/doctor/support.ts";
-import type { Finding } from "#tools/doctor/finding.ts";
+} from "#test/unit/cli/doctor/support.ts";
 import { containing, runDoctor, shiftClock } from "./examine.ts";
 
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));

@@ -67,7 +67,7 @@ test.each([
   const unknown = await runHere([...words, "--no-such-flag"]);
   expect(unknown).toMatchObject({ code: 2, stdout: "" });
   expect(unknown.stderr).toMatch(/^quorate: unknown flag --no-such-flag[^\n]*\n$/);
-  // Doctor takes any argument as something to diagnose: see test/unit/tools/doctor/subject.test.ts.
+  // Doctor takes any argument as something to diagnose: see test/unit/cli/doctor/subject.test.ts.
   if (name === "doctor") return;
   // These commands take one argument, so only a second one is unexpected.
   if (name === "backup fetch" || name === "resize") words.push("5");

@@ -1,7 +1,7 @@
 /** `quorate status URL` against a running cluster of an open token. */
 import { expect, onTestFinished, test } from "vitest";
+import { startCluster } from "#local-cluster/start-cluster.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { startCluster } from "#tools/up/start-cluster.ts";
 
 test("status shows an open token's members, proxies and health", { timeout: 180_000 }, async () => {
   const cluster = await startCluster({ size: 3, extra: 1, discovery: true });

@@ -3,9 +3,9 @@ import { resolve } from "node:path";
 import { beforeEach, expect, type MockInstance, test, vi } from "vitest";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { DEFAULT_FOLDER } from "#local-cluster/control-socket.ts";
+import { LocalCluster, type LocalClusterOptions } from "#local-cluster/local-cluster.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { DEFAULT_FOLDER } from "#tools/up/control-socket.ts";
-import { LocalCluster, type LocalClusterOptions } from "#tools/up/local-cluster.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 

@@ -8,7 +8,7 @@ import { startServing } from "#discovery/server.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { createFolderWith } from "#test/unit/tools/doctor/support.ts";
+import { createFolderWith } from "#test/unit/cli/doctor/support.ts";
 import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
 
 const KEY = "0123456789abcdefghij";

@@ -19,11 +19,11 @@ import { openAgentAccess, openMemberAccess } from "#agent/api/operator-access.ts
 import { writePortRecord } from "#agent/api/port-record.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
+import { withStoppedMember } from "#cli/ctl/stopped-member.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
 import { collectServiceFiles, restoreServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { readForeignFile, withPinnedFolder } from "#lib/files/foreign-files.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { withStoppedMember } from "#tools/ctl/stopped-member.ts";
 import { createAuthority, getKeyPairFiles, issuePair, renewCertificate } from "#wire/pki/authority.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 

@@ -1,0 +1,335 @@
+/** Follows a token or a domain to the peers that it names, and the peers to the cluster that they form. */
+
+import type { AgentAccess } from "#agent/api/operator-access.ts";
+import { isSameMemberList } from "#agent/membership/verify-member.ts";
+import { ServerProbe } from "#cli/support/server-probe.ts";
+import type { VerifiedState } from "#client/signed/verify-state.ts";
+import { looksLikeJoinUrl } from "#etcd/config/agent-only.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { Member } from "#etcd/members/member.ts";
+import { type HostPort, joinHostPort } from "#lib/host-port.ts";
+import { systemResolver } from "#lib/resolver.ts";
+import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
+import type { RemoteCluster } from "#node/peer/cluster-http.ts";
+import type { ClientTls, TlsFiles } from "#wire/pki/tls.ts";
+import { formatId, withHexId } from "#wire/proto/member-id.ts";
+import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
+import type { TokenKey } from "#wire/signed/token-key.ts";
+import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
+import { assessRunningCluster, isMute } from "./assess/health.ts";
+import { assessListing, type TokenListing } from "./assess/listing.ts";
+import { assessPeers } from "./assess/peers.ts";
+import { assessMajority, assessSignedToken, judgeToken, type SignedFacts } from "./assess/signed-token.ts";
+import { assessSrvMembers, type SrvMember } from "./assess/srv-members.ts";
+import { assessToken, type ExaminedMember, type TokenFacts, type TokenUse } from "./assess/token.ts";
+import { omitRepeated } from "./assess/verdict.ts";
+import type { DiskFacts } from "./collect/disk.ts";
+import { queryDns } from "./collect/dns.ts";
+import { queryHealth } from "./collect/health.ts";
+import { type PeerAddress, type PeerFacts, queryPeer } from "./collect/peers.ts";
+import { tryJoin } from "./dry-run/bootstrap.ts";
+import { adviseMovingData, error, type Finding, type ReportSection, unchecked } from "./finding.ts";
+import { type AdvertisedMember, getUrlHost, parseListedMembers } from "./hosts.ts";
+
+export interface DiagnoseOptions {
+  /**
+   * The TLS files for client URLs. These and the next two sets are used only if no member's settings provide any files.
+   */
+  readonly tls: TlsFiles;
+  readonly serviceTls: TlsFiles;
+  readonly peerTls: TlsFiles;
+  /** The time limit for each request. */
+  readonly timeoutMs: number;
+  /** `--name-server`, or the setting of the examined member. */
+  readonly nameServers?: readonly HostPort[];
+  /** Whether to follow SRV records for plain HTTP although TLS files are set. */
+  readonly insecureDiscovery?: boolean;
+  /** Returns the join URL that the given one is replacing. */
+  readonly findPrevious?: (joinUrl: string) => string | undefined;
+  /** Prepares access to a cluster's agents. @param dataDir The examined member's data directory, or empty. */
+  readonly openAgents: (key: TokenKey, dataDir: string) => Promise<AgentAccess>;
+}
+
+export interface FoundingPeers {
+  readonly section: ReportSection | undefined;
+  readonly peers: readonly PeerAddress[];
+  /** True while some founding members have not registered. */
+  readonly isIncomplete: boolean;
+  /** True for a signed token, where `quorate join` opens no port until all founders have registered. */
+  readonly startsLate?: boolean;
+  /** The cluster as its complete token describes it. */
+  readonly listing?: TokenListing | undefined;
+  /** The cluster as DNS describes it. */
+  readonly records?: readonly SrvMember[];
+  /** The messages of a signed token, which name the agents. */
+  readonly signed?: VerifiedState;
+  /** The health of the cluster according to those messages. */
+  readonly reported?: ReportedVerdict;
+}
+
+/** Assesses a token, and returns the peers to query next. @param what The token's name in the report. */
+export function diagnoseToken(
+  what: string,
+  facts: TokenFacts | SignedFacts,
+  self: ExaminedMember | undefined,
+  use: TokenUse,
+): FoundingPeers & { readonly section: ReportSection } {
+  const section =
+    facts.type === "signed" ? assessSignedToken(what, facts, self) : assessToken(what, facts, self, use);
+  if (facts.type === "dns") {
+    // Prefer the names, because the peers' certificates need not be valid for their addresses.
+    const peers = facts.members.map(({ name, url, listedUrl, isResolvable }) => ({
+      name,
+      url: isResolvable ? url : listedUrl,
+    }));
+    return { section, peers, isIncomplete: false, records: facts.members };
+  }
+  if (facts.type === "found") {
+    const values = facts.values.slice(0, Number(facts.size));
+    const members = values.flatMap(parseListedMembers);
+    const isIncomplete = values.length < Number(facts.size);
+    const listing = facts.service?.founders ?? {
+      clusterId: undefined,
+      members: members.map(({ name, urls }) => ({ name, peerUrls: urls })),
+    };
+    return {
+      section,
+      peers: listPeerAddresses(members),
+      isIncomplete,
+      listing: isIncomplete ? undefined : listing,
+    };
+  }
+  if (facts.type !== "signed" || facts.state instanceof Error)
+    return { section, peers: [], isIncomplete: true };
+  const { descriptor, registrations, report } = facts.state;
+  return {
+    section,
+    peers: listPeerAddresses(
+      (report?.members ?? registrations).map(({ name, peerUrls }) => ({ name, urls: peerUrls })),
+    ),
+    isIncomplete: report === undefined && registrations.length !== descriptor?.size,
+    startsLate: true,
+    listing: report,
+    signed: facts.state,
+    reported: judgeToken(facts.state, facts.now),
+  };
+}
+
+/** Assesses a domain's SRV records, and returns the targets that have an address as the peers to query next. */
+export async function diagnoseDns(
+  question: Pick<DnsFacts, "domain" | "suffix" | "reader">,
+  self: ExaminedMember | undefined,
+  { timeoutMs, nameServers = [] }: DiagnoseOptions,
+): Promise<FoundingPeers & { readonly section: ReportSection }> {
+  const nameServer = nameServers.map(({ host, port }) => joinHostPort(host, port)).join(",");
+  const facts = await queryDns({ ...question, nameServer }, (self?.urls ?? []).map(getUrlHost), timeoutMs);
+  const peers = (["https", "http"] as const).flatMap((scheme) =>
+    getSrvRecords(facts.answers[scheme])
+      // The DNS section reports targets without an address.
+      .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
+      .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
+  );
+  return { section: assessDns(facts, self), peers, isIncomplete: false, records: peers };
+}
+
+interface Context {
+  /** The TLS settings for peer URLs. */
+  readonly tls: ClientTls;
+  readonly clientTls?: ClientTls;
+  readonly config?: NodeConfig;
+  readonly disk?: DiskFacts | undefined;
+  /** The examined member has no data, and no token decides whether it may join. */
+  readonly isNew?: boolean;
+  /** The examined member is not running, so whatever answers at its URL is another program. */
+  readonly isStopped?: boolean;
+  /** The section of the cluster's agents, if they were asked. */
+  readonly agents?: ReportSection | undefined;
+}
+
+/** Examines the peers, and then the health of their cluster. */
+export async function diagnosePeers(
+  { peers: known, isIncomplete, startsLate = false, listing, records }: FoundingPeers,
+  context: Context,
+  { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
+): Promise<readonly ReportSection[]> {
+  if (known.length === 0) return [];
+  const { tls, clientTls = tls, config, disk, isNew = false, isStopped = false } = context;
+  const own = await findOwnUrls(known, config);
+  const queryAll = async (peers: readonly PeerAddress[]): Promise<readonly PeerFacts[]> =>
+    Promise.all(
+      peers
+        .filter(({ url }) => !isStopped || !own.has(url))
+        .map(async (peer) => queryPeer(peer, new ServerProbe(tls, timeoutMs), isIncomplete)),
+    );
+  let peers = await queryAll(known);
+  if (isIncomplete && startsLate) peers = peers.filter(({ connection }) => connection.type !== "refused");
+  // A running cluster's member list is more current than the list that founded it.
+  const running = findLikeliestCluster(peers, listing);
+  // --force-new-cluster is meant for a member whose peers are lost, so their absence is not a finding.
+  if (config?.forceNewCluster === true && disk?.identity !== undefined && isStopped && running === undefined)
+    return [];
+  const members = running?.members ?? [];
+  if (members.length > 0) {
+    const now = listPeerAddresses(members.map(({ name, peerUrls }) => ({ name, urls: peerUrls })));
+    const queried = new Map(peers.map((peer) => [peer.url, peer]));
+    for (const peer of await queryAll(now.filter(({ url }) => !queried.has(url))))
+      queried.set(peer.url, peer);
+    const answering = peers.filter(
+      ({ url, answer }) => answer !== undefined && now.every((each) => each.url !== url),
+    );
+    const current = now.flatMap(({ name, url }) => {
+      const peer = queried.get(url);
+      return peer === undefined ? [] : { ...peer, name };
+    });
+    peers = [...current, ...answering];
+  }
+  const srvDomain =
+    config !== undefined && config.discoverySrv !== "" && config.peerTls.trustedCaFile === ""
+      ? config.discoverySrv
+      : undefined;
+  if (peers.length === 0) return explainMissingPeers(context);
+  const reachable = new Set(peers.filter(({ answer }) => answer !== undefined).map(({ url }) => url));
+  const endpoints = members
+    .filter(({ peerUrls }) => peerUrls.some((url) => reachable.has(url)))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const isJudged = context.agents?.isJudged === true;
+  const clients = await queryHealth(endpoints, new ServerProbe(clientTls, timeoutMs));
+  const health = assessRunningCluster({
+    ...clients,
+    // The peers' section reports those.
+    closedPeerUrls: [],
+    newcomerUrls: isNew ? [...own] : [],
+    size: listing?.clusterId === (running && formatId(running.clusterId)) ? listing?.size : undefined,
+    isJudged,
+    now: new Date(),
+    isAutoTls: config?.clientTls.autoTls === true,
+  });
+  const responding = clients.endpoints.filter((endpoint) => !isMute(endpoint)).map(({ url }) => url);
+  const sick = clients.members.filter(
+    ({ clientURLs }) => !clientURLs.some((url) => responding.includes(url)),
+  );
+  const assessed = assessPeers({
+    // The agents' verdict covers every member, unless a member's own client URL shows that only its peer URL is at fault.
+    sick:
+      isJudged && clients.members.length === 0
+        ? peers.map(({ url }) => url)
+        : sick.flatMap(({ peerURLs }) => peerURLs),
+    peers,
+    identity: disk?.identity,
+    isIncomplete,
+    srvDomain,
+    isAutoTls: config?.peerTls.autoTls === true,
+    electionMs: config?.electionMs,
+    now: new Date(),
+  });
+  const isJoining =
+    isNew &&
+    config !== undefined &&
+    running !== undefined &&
+    assessed.findings.every(({ code }) => code !== "clusters_differ");
+  const section = {
+    ...assessed,
+    findings: [
+      ...(isJoining ? await tryJoin(config, running) : []),
+      ...assessIdentity(context, members, peers, own),
+      ...(startsLate && !isIncomplete && !isJudged && !health.isJudged
+        ? assessMajority(peers, listing !== undefined)
+        : []),
+      ...assessed.findings,
+      ...(listing === undefined || running === undefined ? [] : assessListing(listing, running, reachable)),
+      ...(records?.length && running !== undefined
+        ? await assessSrvMembers(records, members, systemResolver)
+        : []),
+    ],
+  };
+  return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];
+}
+
+/**
+ * Picks the member list that most peers agree on, preferring the token's cluster. The peers can disagree, because a
+ * former member's address may respond with an old list, or for another cluster.
+ */
+function findLikeliestCluster(
+  peers: readonly PeerFacts[],
+  listing: TokenListing | undefined,
+): RemoteCluster | undefined {
+  const all = peers.flatMap(({ answer }) => answer ?? []);
+  const own = all.filter(({ clusterId }) => formatId(clusterId) === listing?.clusterId);
+  const answers = own.length > 0 ? own : all;
+  const countVotes = ({ members }: RemoteCluster): number =>
+    answers.filter((each) => isSameMemberList(each.members.map(withHexId), members.map(withHexId))).length;
+  return answers.toSorted((a, b) => countVotes(b) - countVotes(a))[0];
+}
+
+export const listPeerAddresses = (members: readonly AdvertisedMember[]): readonly PeerAddress[] =>
+  members.flatMap(({ name, urls }) => urls.map((url) => ({ name, url })));
+
+/**
+ * Reports a copied data directory or a changed peer URL. The cluster keeps a member's original peer URL, even if the
+ * member's flags change later.
+ */
+function assessIdentity(
+  { config, disk, isStopped = false }: Context,
+  members: readonly Member[],
+  peers: readonly PeerFacts[],
+  own: ReadonlySet<string>,
+): readonly Finding[] {
+  const member = members.find(({ id }) => id === disk?.identity?.nodeId);
+  if (config === undefined || member === undefined || member.peerUrls.some((url) => own.has(url))) return [];
+  const recorded = member.peerUrls.join(",");
+  if (peers.some(({ url, answer }) => member.peerUrls.includes(url) && answer !== undefined)) {
+    const what = `${config.dataDir} is a copy of the data directory of ${member.name}, which is running at ${recorded}`;
+    return isStopped ? [error("data_dir_copied", what, adviseMovingData(config.dataDir))] : [];
+  }
+  if (config.listenPeerUrls.some(({ text }) => member.peerUrls.includes(text))) return [];
+  const advertised = config.advertisePeerUrls.join(",");
+  // With a join URL, the member updates its URL when it starts.
+  if (looksLikeJoinUrl(config.discovery) && isStopped) return [];
+  return [
+    error(
+      "peer_url_changed",
+      `the cluster expects ${config.name} at ${recorded}, but the member advertises ${advertised}`,
+      `restore the old URL, or run \`etcdctl member update ${formatId(member.id)} --peer-urls=${advertised}\` while the cluster has a quorum`,
+    ),
+  ];
+}
+
+/** Reports why there is no peer to query, unless the member is simply alone. */
+function explainMissingPeers({ config, disk, isNew = false }: Context): readonly ReportSection[] {
+  const report = (finding: Finding): readonly ReportSection[] => [
+    { name: "peers", seen: "none known", findings: [finding] },
+  ];
+  if (isNew && config?.initialClusterState === "existing")
+    return report(
+      error(
+        "cluster_unreachable",
+        "--initial-cluster-state is existing, but there is no other member to join",
+        "use the --initial-cluster value from `etcdctl member add`, or set --initial-cluster-state=new",
+      ),
+    );
+  if (disk?.identity !== undefined && disk.members === undefined)
+    return report(
+      unchecked(
+        "peers_unknown",
+        "the other members are not listed in the settings or the write-ahead log",
+        "start the member, and run doctor again",
+      ),
+    );
+  return [];
+}
+
+/** Returns the URLs of the examined member, which the settings and the log may spell differently. */
+async function findOwnUrls(
+  peers: readonly PeerAddress[],
+  config: NodeConfig | undefined,
+): Promise<ReadonlySet<string>> {
+  const own = new Set(config?.advertisePeerUrls);
+  await Promise.all(
+    peers.flatMap(({ url }) =>
+      [...own].map(async (advertised) => {
+        if ((await findUrlDifference([url], [advertised], systemResolver)) === undefined) own.add(url);
+      }),
+    ),
+  );
+  return own;
+}

@@ -1,0 +1,73 @@
+/** Checks that a stopped member's database can be opened and belongs with its log. It only reads. */
+
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { findNewestSnapshot } from "#cli/support/newest-snapshot.ts";
+import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
+import type { NodeConfig } from "#etcd/config/node-config.ts";
+import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { inspectBbolt } from "#etcd/storage/open-backend.ts";
+import { readContents } from "#etcd/wal/contents.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
+import { checkEtcdData, checkSingleLog } from "#node/member/data/data-checks.ts";
+import type { DiskFacts } from "../collect/disk.ts";
+import type { InspectedLaunch } from "../files/launch.ts";
+import { error, type Finding } from "../finding.ts";
+import { requireExpectedError } from "../node-messages.ts";
+
+const REPLACE =
+  "replace the member (see `quorate docs cluster/by-hand replace-a-failed-member`) or restore a backup (see `quorate docs cluster/backup`)";
+
+export function* tryDatabase(
+  directories: Pick<NodeConfig, "dataDir" | "walDir"> & Partial<Pick<NodeConfig, "pinnedVersion">>,
+  { identity, damage }: DiskFacts,
+  program: InspectedLaunch["program"],
+): Generator<Finding> {
+  const { snapshots, wal } = getDataPaths(directories);
+  if (identity !== undefined && damage === undefined)
+    yield* tryLog(getDataPaths(directories), program, getNewestSupportedVersion(directories.pinnedVersion));
+  const path = join(snapshots, "db");
+  const has = (ending: string): boolean => listFilesWithSuffix(ending, snapshots).length > 0;
+  try {
+    const hasEtcdDatabase = existsSync(path) && statSync(path).size > 0;
+    const index = hasEtcdDatabase ? inspectBbolt(path).consistentIndex : 0;
+    if (identity === undefined && damage === undefined && (index > 0 || has(".snap") || has(".sqlite")))
+      yield error(
+        "log_gone",
+        `${snapshots} contains a database, but there is no write-ahead log in ${wal}`,
+        `if the log is elsewhere, set --wal-dir; otherwise ${REPLACE}`,
+      );
+    if (hasEtcdDatabase || !has(".snap") || has(".snap.db")) return;
+    if (!has(".sqlite")) yield error("database_unusable", `the database in ${snapshots} is missing`, REPLACE);
+    else if (program === "etcd")
+      yield error(
+        "database_unusable",
+        `etcd cannot read the database that quorate keeps in ${snapshots}`,
+        "start `quorate node`, or migrate back to etcd (see `quorate docs cluster/migrate back-to-etcd`)",
+      );
+  } catch (failure) {
+    // A system error, such as a missing permission, does not mean that the database is damaged.
+    const isUnread = failure instanceof Error && "syscall" in failure;
+    const fix = isUnread ? "check the file's owner and mode, and run doctor as the member's user" : REPLACE;
+    yield error("database_unusable", `cannot use ${path}: ${getErrorMessage(failure)}`, fix);
+  }
+}
+
+function* tryLog(
+  paths: DataPaths,
+  program: InspectedLaunch["program"],
+  newestVersion: string,
+): Generator<Finding> {
+  try {
+    checkSingleLog(paths);
+    const snapshot = findNewestSnapshot(paths);
+    const { contents } = readContents(paths.wal, snapshot ?? { index: 0, term: 0 });
+    checkEtcdData(paths, snapshot, contents.entries, newestVersion);
+  } catch (failure) {
+    const { code, message } = requireExpectedError(failure);
+    // Data that is too new for quorate is no problem for etcd, which can read its own data.
+    if (code !== "version_too_low" || program === "quorate")
+      yield error(code, message, "back up the data directory, then follow the advice in the message");
+  }
+}

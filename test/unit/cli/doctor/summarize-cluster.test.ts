@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { error, type ReportSection } from "#cli/doctor/finding.ts";
+import { chooseClusterState } from "#cli/doctor/summarize-cluster.ts";
+import type { Verdict } from "#wire/health/judge-cluster.ts";
+
+test("a cluster whose members serve clients is degraded while a peer URL refuses connections", () => {
+  const health: ReportSection = {
+    name: "health",
+    seen: "",
+    findings: [],
+    verdict: { state: "healthy" } as Verdict,
+  };
+  const peers: ReportSection = { name: "peers", seen: "", findings: [error("peer_refused", "", "")] };
+  expect(chooseClusterState([health])).toBe("healthy");
+  expect(chooseClusterState([peers, health])).toBe("degraded");
+});
