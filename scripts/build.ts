@@ -24,9 +24,9 @@ const S3 = "src/agent/backup/s3/s3-destination.ts";
  * All bundles also share these libraries, which the service, the node and the commands would otherwise each contain.
  */
 const CERTIFICATE_LIBRARIES = ["reflect-metadata", "@peculiar/x509", "acme-client"];
-const THREADS = globSync("src/{agent,etcd,node}/**/*-thread.ts", { cwd: root });
+const THREADS = globSync("src/{agent,etcd-core,node}/**/*-thread.ts", { cwd: root });
 /** The child process in which a node checks a received database. */
-const CHECK = "src/etcd/storage/transfer/check-process.ts";
+const CHECK = "src/etcd-core/storage/transfer/check-process.ts";
 /** A separate program, which `quorate up` starts. */
 const RELAY = "src/local-cluster/relay.ts";
 /**

@@ -1,10 +1,10 @@
 /** Builds the reference page of `quorate node`, as a list of Markdown blocks. */
 
 import { node } from "#cli/commands/node.ts";
-import { FEATURE_GATES } from "#etcd/config/feature-gates.ts";
-import { FILE_KEYS } from "#etcd/config/node-file.ts";
-import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
-import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
+import { FEATURE_GATES } from "#etcd-core/config/feature-gates.ts";
+import { FILE_KEYS } from "#etcd-core/config/node-file.ts";
+import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
+import { buildNodeHelpGroups } from "#etcd-core/config/node-help.ts";
 import { buildHelpBlocks } from "./command-page.ts";
 import { code, flagTable, prose, table } from "./markdown.ts";
 

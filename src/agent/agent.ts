@@ -3,8 +3,8 @@
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import type { Logger } from "pino";
-import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
 import { loadLate } from "#lib/load-late.ts";

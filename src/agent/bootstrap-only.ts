@@ -5,9 +5,9 @@
 
 import { addAbortListener } from "node:events";
 import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
-import { dataDirAccessError, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { dataDirAccessError, removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { MemberProcess } from "./machine.ts";
 import { hasProxyData } from "./member/data/read-data.ts";

@@ -5,8 +5,8 @@
 
 import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { AutoCompaction } from "#etcd/config/v3-config.ts";
-import type { FoundedCluster } from "#etcd/members/founding.ts";
+import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
+import type { FoundedCluster } from "#etcd-core/members/founding.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { Protection } from "#wire/signed/protection.ts";

@@ -14,10 +14,10 @@ import {
 import { access, mkdir, mkdtemp, rename, rmdir } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
-import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
-import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { openNonceMark } from "#etcd/data-dir/registration-mark.ts";
+import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
+import { removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { openNonceMark } from "#etcd-core/data-dir/registration-mark.ts";
 import {
   EnvironmentError,
   getErrorCode,

@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import type { Logger } from "pino";
 import { checkMemberName } from "#client/registration/rules.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { VERSION } from "#lib/version.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";

@@ -4,7 +4,7 @@
  */
 
 import { setMaxListeners } from "node:events";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";

@@ -21,9 +21,9 @@ import {
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { restoreMember } from "#etcd/data-dir/restore-member.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import {
   EnvironmentError,
   getErrorCode,

@@ -1,7 +1,7 @@
 /** Logs a node's failure to start, with etcd's lines. Source: etcd `server/etcdmain/etcd.go`. */
 
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";

@@ -4,11 +4,11 @@
  */
 import { Registry } from "@prometheus-io/client";
 import type { Logger } from "pino";
-import { getVersionRange } from "#etcd/cluster/presented-version.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
-import { type AuthTokens, openAuthTokens } from "#etcd/state/auth/auth-tokens.ts";
-import { loadSqlite } from "#etcd/storage/sqlite-file.ts";
+import { getVersionRange } from "#etcd-core/cluster/presented-version.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
+import { type AuthTokens, openAuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
+import { loadSqlite } from "#etcd-core/storage/sqlite-file.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { systemResolver } from "#lib/resolver.ts";

@@ -9,12 +9,12 @@ import {
   type BucketEntry,
   type RevisionId,
   type StoredRevision,
-} from "#etcd/storage/backend.ts";
-import { buildBboltFile } from "#etcd/storage/bbolt-contents.ts";
-import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#etcd/storage/consistent-index.ts";
-import type { BackendContents, RevisionSize } from "#etcd/storage/contents.ts";
-import { computeBackendHash, computeKvHash } from "#etcd/storage/hashes.ts";
-import { compareRevisions, encodeUint64 } from "#etcd/storage/revision-key.ts";
+} from "#etcd-core/storage/backend.ts";
+import { buildBboltFile } from "#etcd-core/storage/bbolt-contents.ts";
+import { CONSISTENT_INDEX, readConsistentIndex, TERM } from "#etcd-core/storage/consistent-index.ts";
+import type { BackendContents, RevisionSize } from "#etcd-core/storage/contents.ts";
+import { computeBackendHash, computeKvHash } from "#etcd-core/storage/hashes.ts";
+import { compareRevisions, encodeUint64 } from "#etcd-core/storage/revision-key.ts";
 import { assert } from "#lib/assert.ts";
 import type { EnvironmentError } from "#lib/errors.ts";
 

@@ -1,7 +1,7 @@
 /** Builds a node's configuration from command-line flags. */
 
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 /** Parses flags of the form `--name=value`. */

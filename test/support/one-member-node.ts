@@ -3,9 +3,9 @@
  * immediately, and keys expire only when the test calls `expire`.
  */
 
-import type { Member } from "#etcd/members/member.ts";
-import { applyRequest } from "#etcd/state/v2store/apply.ts";
-import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
+import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { type RaftStatus, type V2Node } from "#node/api/v2/v2-node.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 

@@ -1,8 +1,8 @@
 /** In-memory v3 state machines for tests. */
 
-import type { LessorOptions } from "#etcd/state/lease/lessor.ts";
-import { V3Machine, type V3Options } from "#etcd/state/v3-machine.ts";
-import { type Backend, BUCKETS } from "#etcd/storage/backend.ts";
+import type { LessorOptions } from "#etcd-core/state/lease/lessor.ts";
+import { V3Machine, type V3Options } from "#etcd-core/state/v3-machine.ts";
+import { type Backend, BUCKETS } from "#etcd-core/storage/backend.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "./memory-backend.ts";
 

@@ -5,19 +5,19 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import workerThreads from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readDatabases } from "#etcd/data-dir/has-member-data.ts";
-import { getGenerationPath } from "#etcd/storage/generations.ts";
-import { convertBbolt } from "#etcd/storage/import-bbolt.ts";
-import { openBackend } from "#etcd/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
-import { configureWriter, createFile, openFile } from "#etcd/storage/sqlite-file.ts";
+import { readDatabases } from "#etcd-core/data-dir/has-member-data.ts";
+import { getGenerationPath } from "#etcd-core/storage/generations.ts";
+import { convertBbolt } from "#etcd-core/storage/import-bbolt.ts";
+import { openBackend } from "#etcd-core/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import { configureWriter, createFile, openFile } from "#etcd-core/storage/sqlite-file.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { describeDurableFiles } from "#test/support/power-cuts/durable-files.ts";
 import { expectDurable } from "#test/support/power-cuts/expect-durable.ts";
 import { openModelDisk } from "#test/support/power-cuts/model-disk.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { fill, writeBbolt } from "./etcd/storage/support/files.ts";
+import { fill, writeBbolt } from "./etcd-core/storage/support/files.ts";
 
 // A separate log takes the same steps as a log in its default place, and a few more.
 describeDurableFiles((_context, loss) => openModelDisk(loss), ["log/wal"]);

@@ -6,7 +6,7 @@
 import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Logger } from "pino";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import {
   EnvironmentError,
   formatProblem,

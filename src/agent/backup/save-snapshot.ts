@@ -2,7 +2,7 @@
 
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { isRemote } from "#lib/flags/backup-flags.ts";

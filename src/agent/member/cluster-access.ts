@@ -1,6 +1,6 @@
 /** The credentials for the member API, and the rules for where they may be sent. */
 
-import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
+import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";

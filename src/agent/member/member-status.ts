@@ -2,10 +2,10 @@
 
 import { statSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
-import type { TlsFlags } from "#etcd/config/node-config.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { readMetadata } from "#etcd/wal/contents.ts";
-import { listSegments } from "#etcd/wal/log-reader.ts";
+import type { TlsFlags } from "#etcd-core/config/node-config.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { readMetadata } from "#etcd-core/wal/contents.ts";
+import { listSegments } from "#etcd-core/wal/log-reader.ts";
 import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";

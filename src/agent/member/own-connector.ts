@@ -5,7 +5,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { TlsFlags } from "#etcd/config/node-config.ts";
+import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { EnvironmentError, type Problem, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MemberConnection } from "#wire/etcd/member-connection.ts";

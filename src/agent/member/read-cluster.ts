@@ -1,7 +1,7 @@
 /** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
 
 import type { ReportFacts } from "#client/signed/next-report.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";

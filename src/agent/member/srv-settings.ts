@@ -1,7 +1,7 @@
 /** Replaces etcd's `--discovery-srv` with a member list, because etcd can only ask the system's resolver. */
 
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { resolveWithSystem, systemResolver } from "#lib/resolver.ts";

@@ -10,7 +10,7 @@ import {
   type InitialCluster,
 } from "#client/registration/initial-cluster.ts";
 import type { Registrant } from "#client/registration/rules.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";

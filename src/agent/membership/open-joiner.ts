@@ -15,10 +15,10 @@ import {
 } from "#client/registration/rules.ts";
 import { bootstrapWithToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
 import { TokenClient } from "#client/token-client.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { computeMemberId, formatId } from "#wire/proto/member-id.ts";

@@ -1,6 +1,6 @@
 /** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
 
-import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
+import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
 import { isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { formatId } from "#wire/proto/member-id.ts";

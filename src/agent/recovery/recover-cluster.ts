@@ -3,7 +3,7 @@
  * machines, shows the plan, hands it to the chosen machine, and watches. It stores nothing. The simulator runs it too.
  */
 
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";

@@ -3,7 +3,7 @@
  * newcomer's quota is large enough (docs/internals/upkeep.md). Pure.
  */
 
-import type { AutoCompaction } from "#etcd/config/v3-config.ts";
+import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";

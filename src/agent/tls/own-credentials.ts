@@ -1,7 +1,7 @@
 /** Finds the agent's credentials for the member API among an operator's own certificates, in etcd's settings. */
 import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
-import type { TlsFlags } from "#etcd/config/node-config.ts";
+import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { isSignedBy, type KeyPairFiles, parsePemCertificates } from "#wire/pki/key-pair.ts";
 import { readCertificateFile } from "#wire/pki/reloading.ts";

@@ -15,7 +15,7 @@ import {
 import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { formatProblem, RefusedError, UsageError } from "#lib/errors.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";

@@ -5,12 +5,12 @@
 
 import { flushCompileCache } from "node:module";
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { buildNodeHelpGroups } from "#etcd/config/node-help.ts";
-import { OWN_FLAGS } from "#etcd/config/quorate-variables.ts";
-import { readNodeConfig } from "#etcd/config/read-node-config.ts";
-import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
-import { openDataDir, removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { buildNodeHelpGroups } from "#etcd-core/config/node-help.ts";
+import { OWN_FLAGS } from "#etcd-core/config/quorate-variables.ts";
+import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
+import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
+import { openDataDir, removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";

@@ -1,8 +1,8 @@
 /** Guards the directories of the commands that work on the files of a stopped member. */
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { listMatchingPaths } from "#lib/files/check-owner.ts";
 import { checkLinks } from "#lib/files/foreign-files.ts";

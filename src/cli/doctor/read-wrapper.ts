@@ -1,7 +1,7 @@
 /** Reads the flags of the `quorate join` that wraps a member. */
 import { existsSync } from "node:fs";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
 import type { TlsFiles } from "#wire/pki/tls.ts";

@@ -1,8 +1,8 @@
 /** Finds the snapshot that a stopped member would start from. It only reads. */
 import { readFileSync } from "node:fs";
-import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
-import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
-import { readValidMarks } from "#etcd/wal/wal.ts";
+import type { DataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { decodeSnapFile } from "#etcd-core/snap/snap-file.ts";
+import { readValidMarks } from "#etcd-core/wal/wal.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import type { Snapshot } from "#raft/message.ts";
 

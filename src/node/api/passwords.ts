@@ -5,7 +5,7 @@
 
 import { createHmac, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
-import { hashPasswordAsync, verifyPassword } from "#etcd/state/auth/bcrypt.ts";
+import { hashPasswordAsync, verifyPassword } from "#etcd-core/state/auth/bcrypt.ts";
 import { must } from "#lib/assert.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { EnvironmentError } from "#lib/errors.ts";

@@ -12,11 +12,11 @@ import {
   type RegistrationMark,
   type TokenProtocol,
 } from "#client/registration/token-protocol.ts";
-import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { openRegistrationMark, removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
+import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { NameResolver } from "#lib/resolver.ts";

@@ -1,5 +1,5 @@
 /** The requests that a starting node sends to peer URLs. `src/node/peer/cluster-http.ts` implements them. */
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 
 export interface ClusterClient {
   /** `GET /members`. Rejects unless a valid response arrives in time. */

@@ -5,7 +5,7 @@
 
 import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { AddressResolver } from "#lib/resolver.ts";

@@ -12,7 +12,7 @@ import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
 import type { InitialCluster } from "#client/registration/initial-cluster.ts";
 import { resolveSrvCluster, type SrvRequest, type SrvTools } from "#client/srv.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";

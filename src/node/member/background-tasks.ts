@@ -1,8 +1,8 @@
 /** Starts and stops a member's timers. Most of the tasks run only on the leader. */
 
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import type { AutoCompaction } from "#etcd/config/v3-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type CompactionPlan, createCompactionPlan } from "../replica/auto-compaction.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from "pino";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";

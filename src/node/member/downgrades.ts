@@ -5,8 +5,8 @@
  */
 
 import type { Logger } from "pino";
-import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd/cluster/version.ts";
-import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
+import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd-core/cluster/version.ts";
+import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { DowngradeRequest_DowngradeAction } from "#wire/proto/gen/rpc_pb.ts";
 import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -5,16 +5,16 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
-import { versionTooLowError } from "#etcd/cluster/version.ts";
-import type { V3Config } from "#etcd/config/v3-config.ts";
-import type { Member } from "#etcd/members/member.ts";
-import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
-import type { AuthCaller } from "#etcd/state/auth/caller.ts";
-import type { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { Wal } from "#etcd/wal/interfaces.ts";
+import { versionTooLowError } from "#etcd-core/cluster/version.ts";
+import type { V3Config } from "#etcd-core/config/v3-config.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import type { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { Wal } from "#etcd-core/wal/interfaces.ts";
 import { toError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { concatInSteps } from "#lib/limits/steps.ts";

@@ -1,7 +1,7 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 
 import type { Logger } from "pino";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { MemberRequestOptions } from "#wire/client/http-client.ts";
 import { formatId } from "#wire/proto/member-id.ts";

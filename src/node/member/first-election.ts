@@ -4,8 +4,8 @@
  */
 
 import { setTimeout } from "node:timers/promises";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { FOUNDING_TERM } from "#etcd/members/founding.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { FOUNDING_TERM } from "#etcd-core/members/founding.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { BlockList, createServer, isIPv6 } from "node:net";
 import type { Logger } from "pino";
-import { hasHostName } from "#etcd/config/node-checks.ts";
+import { hasHostName } from "#etcd-core/config/node-checks.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { type AddressResolver, describeLookupFailure, systemResolver } from "#lib/resolver.ts";

@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";

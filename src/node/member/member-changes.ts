@@ -10,11 +10,11 @@ import {
   checkPromote,
   checkRemove,
   lacksQuorum,
-} from "#etcd/cluster/reconfig-check.ts";
-import { CHECK_REJECTIONS, type CheckRejection } from "#etcd/cluster/rejection.ts";
-import { createAddedMember } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
+} from "#etcd-core/cluster/reconfig-check.ts";
+import { CHECK_REJECTIONS, type CheckRejection } from "#etcd-core/cluster/rejection.ts";
+import { createAddedMember } from "#etcd-core/members/founding.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import { unreachable } from "#lib/assert.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";

@@ -4,7 +4,7 @@
  */
 
 import { exponentialBuckets, type Registry } from "@prometheus-io/client";
-import { FEATURE_GATES, FEATURES, type Features } from "#etcd/config/feature-gates.ts";
+import { FEATURE_GATES, FEATURES, type Features } from "#etcd-core/config/feature-gates.ts";
 import { Metrics } from "#lib/metrics.ts";
 import type { ApplyMeter } from "../replica/replica-options.ts";
 import type { CompactionMetrics } from "./maintenance/compaction.ts";

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { Logger } from "pino";
-import type { NodeConfig, TlsFlags } from "#etcd/config/node-config.ts";
+import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
 import { openClientTls } from "#wire/pki/client-tls.ts";

@@ -1,8 +1,8 @@
 /** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { VERSION } from "#lib/version.ts";
 import type { ConnectTls } from "#wire/client/dial.ts";
 import { ConnectionPool } from "#wire/client/http-request.ts";

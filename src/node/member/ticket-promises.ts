@@ -1,7 +1,7 @@
 /** Turns the replica's tickets into promises. */
 
-import type { Event } from "#etcd/state/v2store/event.ts";
-import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { must } from "#lib/assert.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { V3Response } from "#wire/proto/v3-requests.ts";

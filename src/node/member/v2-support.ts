@@ -3,8 +3,8 @@
  * start. Source: etcd `server/etcdserver/apply_v2.go@release-3.6`.
  */
 
-import { crashesOnV2 } from "#etcd/cluster/presented-version.ts";
-import type { Member } from "#etcd/members/member.ts";
+import { crashesOnV2 } from "#etcd-core/cluster/presented-version.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { ApiError } from "../replica/api-error.ts";

@@ -3,9 +3,9 @@
  * them in groups. Only a received snapshot delays later writes, until its file, WAL mark and hard state are durable.
  */
 
-import type { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { Wal } from "#etcd/wal/interfaces.ts";
+import type { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { Wal } from "#etcd-core/wal/interfaces.ts";
 import type { Snapshot } from "#raft/message.ts";
 import type { DiskWrite } from "../replica/effects.ts";
 

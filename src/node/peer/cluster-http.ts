@@ -3,9 +3,9 @@
  * `server/etcdserver/cluster_util.go`.
  */
 
-import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd/cluster/rejection.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { parseMembers } from "#etcd/members/member-json.ts";
+import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { parseMembers } from "#etcd-core/members/member-json.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";

@@ -1,8 +1,8 @@
 /** Routes the requests on peer listeners, including Raft's (etcd `api/etcdhttp/peer.go`). */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
-import { renderMembers } from "#etcd/members/member-json.ts";
+import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
+import { renderMembers } from "#etcd-core/members/member-json.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { ETCD_VERSION, isVersionAtLeast } from "#wire/proto/etcd-version.ts";

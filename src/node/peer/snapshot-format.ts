@@ -6,7 +6,7 @@
  * safe even if the member was replaced by another program after the sender asked which formats it accepts.
  */
 import { crc32 } from "@node-rs/crc32";
-import { SQLITE_FORMAT } from "#etcd/storage/backend.ts";
+import { SQLITE_FORMAT } from "#etcd-core/storage/backend.ts";
 import { BodyError } from "./request-body.ts";
 
 export type DatabaseFormat = "bbolt" | "sqlite";

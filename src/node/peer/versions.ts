@@ -1,6 +1,6 @@
 /** Checks the version headers of peer requests (etcd `rafthttp/util.go`). Pure. */
 
-import { compareMinors, parseVersion, type Version } from "#etcd/cluster/version.ts";
+import { compareMinors, parseVersion, type Version } from "#etcd-core/cluster/version.ts";
 import { must } from "#lib/assert.ts";
 import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 

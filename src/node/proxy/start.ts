@@ -6,7 +6,7 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { join } from "node:path";
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";

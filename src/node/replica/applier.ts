@@ -9,19 +9,19 @@ import {
   storeMember,
   storeRemoval,
   storeVersion,
-} from "#etcd/cluster/member-buckets.ts";
-import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
-import type { ChangeOutcome } from "#etcd/cluster/raft-cluster.ts";
-import { CHANGE_REJECTIONS } from "#etcd/cluster/rejection.ts";
-import { attributesKey, VERSION_KEY } from "#etcd/cluster/store-keys.ts";
-import { isBelowCluster } from "#etcd/cluster/version.ts";
-import { renderAttributes } from "#etcd/members/member-json.ts";
-import type { MembershipCommand } from "#etcd/state/command.ts";
-import { applyRequest } from "#etcd/state/v2store/apply.ts";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import type { Nanoseconds } from "#etcd/state/v2store/tree-store.ts";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+} from "#etcd-core/cluster/member-buckets.ts";
+import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
+import type { ChangeOutcome } from "#etcd-core/cluster/raft-cluster.ts";
+import { CHANGE_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
+import { attributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
+import { isBelowCluster } from "#etcd-core/cluster/version.ts";
+import { renderAttributes } from "#etcd-core/members/member-json.ts";
+import type { MembershipCommand } from "#etcd-core/state/command.ts";
+import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import type { Nanoseconds } from "#etcd-core/state/v2store/tree-store.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";

@@ -2,7 +2,7 @@
  * Decides when the leader compacts, and to which revision (`--auto-compaction-mode`, `--auto-compaction-retention`).
  * Source: etcd `server/etcdserver/api/v3compactor/{periodic,revision}.go`. Pure.
  */
-import type { AutoCompaction } from "#etcd/config/v3-config.ts";
+import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 
 const HOUR_MS = 3_600_000;
 const REVISION_MS = 300_000;

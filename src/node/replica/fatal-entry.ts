@@ -3,8 +3,8 @@
  * and etcd 3.7 reads none. Pure. Source: etcd `server/etcdserver/apply_v2.go@v3.6.14`.
  */
 
-import { crashesOnV2 } from "#etcd/cluster/presented-version.ts";
-import { parseAttributesKey, VERSION_KEY } from "#etcd/cluster/store-keys.ts";
+import { crashesOnV2 } from "#etcd-core/cluster/presented-version.ts";
+import { parseAttributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";

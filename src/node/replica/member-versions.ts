@@ -3,8 +3,8 @@
  * write. Pure.
  */
 
-import { choosePresentedVersion } from "#etcd/cluster/presented-version.ts";
-import type { ReplicatedState } from "#etcd/cluster/replicated-state.ts";
+import { choosePresentedVersion } from "#etcd-core/cluster/presented-version.ts";
+import type { ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { Entry, NodeId } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";

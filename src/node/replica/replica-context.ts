@@ -1,6 +1,6 @@
 /** The collaborators that the parts of a replica share. Pure. */
 
-import type { ReplicatedState } from "#etcd/cluster/replicated-state.ts";
+import type { ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
 import type { RawNode } from "#raft/raw-node.ts";
 import type { EffectQueue } from "./effect-queue.ts";
 import type { MemberVersions } from "./member-versions.ts";

@@ -1,9 +1,9 @@
 /** A replica's settings and initial state. Pure. */
 
-import type { VersionRange } from "#etcd/cluster/presented-version.ts";
-import type { Attributes, Member } from "#etcd/members/member.ts";
-import type { Nanoseconds } from "#etcd/state/v2store/tree-store.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { VersionRange } from "#etcd-core/cluster/presented-version.ts";
+import type { Attributes, Member } from "#etcd-core/members/member.ts";
+import type { Nanoseconds } from "#etcd-core/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { Entry, HardState, NodeId, Snapshot } from "#raft/message.ts";
 import type { RaftLogger } from "#raft/raft-logger.ts";
 

@@ -9,11 +9,11 @@
  * snapshot never exceeds the stored commit index, provided that its WAL mark follows the earlier writes.
  */
 
-import type { Downgrade } from "#etcd/cluster/member-buckets.ts";
-import type { RaftCluster } from "#etcd/cluster/raft-cluster.ts";
-import { parseSnapshotMembership, ReplicatedState } from "#etcd/cluster/replicated-state.ts";
-import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { Downgrade } from "#etcd-core/cluster/member-buckets.ts";
+import type { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
+import { parseSnapshotMembership, ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
+import type { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { hex } from "#raft/describe.ts";

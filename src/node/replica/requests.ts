@@ -1,7 +1,7 @@
 /** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
 import { create, isMessage } from "@bufbuild/protobuf";
-import type { AuthCaller } from "#etcd/state/auth/caller.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import {

@@ -5,11 +5,16 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { repairMembers, storeConfState, wasEverMember } from "#etcd/cluster/member-buckets.ts";
-import { getOperationName, isMembership, type MembershipCommand, toV3Command } from "#etcd/state/command.ts";
-import type { Milliseconds } from "#etcd/state/lease/lease.ts";
-import { mayHaveOldMembers } from "#etcd/state/old-members.ts";
-import type { Backend } from "#etcd/storage/backend.ts";
+import { repairMembers, storeConfState, wasEverMember } from "#etcd-core/cluster/member-buckets.ts";
+import {
+  getOperationName,
+  isMembership,
+  type MembershipCommand,
+  toV3Command,
+} from "#etcd-core/state/command.ts";
+import type { Milliseconds } from "#etcd-core/state/lease/lease.ts";
+import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
 import type { Entry } from "#raft/message.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { EmptyResponseSchema, type InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";

@@ -2,7 +2,7 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
 import {
@@ -26,7 +26,7 @@ import {
   buildRange,
   buildTxn,
   putOp,
-} from "#test/unit/etcd/state/mvcc/support/requests.ts";
+} from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { MemberConnection } from "#wire/etcd/member-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";

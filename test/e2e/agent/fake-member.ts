@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { createServer as createGrpcServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createTcpServer, type Socket } from "node:net";
 import { create } from "@bufbuild/protobuf";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
 import * as rpc from "#wire/proto/gen/rpc_pb.ts";

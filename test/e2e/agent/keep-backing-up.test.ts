@@ -12,7 +12,7 @@ import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { readMetadata } from "#etcd/wal/contents.ts";
+import { readMetadata } from "#etcd-core/wal/contents.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";

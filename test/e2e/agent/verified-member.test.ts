@@ -6,7 +6,7 @@ import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";

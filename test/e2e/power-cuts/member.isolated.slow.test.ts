@@ -6,22 +6,22 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
-import { exportForEtcd } from "#etcd/storage/export-backend.ts";
-import { removeGeneration } from "#etcd/storage/generations.ts";
+import { exportForEtcd } from "#etcd-core/storage/export-backend.ts";
+import { removeGeneration } from "#etcd-core/storage/generations.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { expectDurable, LOSSES, type PowerCutDisk } from "#test/support/power-cuts/expect-durable.ts";
 import { openV3 } from "#test/support/v3-state.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { type Request, readState, type V3State } from "#test/unit/etcd/state/support/v3-model.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
+import { type Request, readState, type V3State } from "#test/unit/etcd-core/state/support/v3-model.ts";
 import { readMember, StoredMember } from "#test/unit/node/stored-member.ts";
 import { openExt4Disk } from "./ext4-disk.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
 // This check only reads, and does not run after an upgrade, which the tests below pretend in order to avoid threads.
-vi.mock("#etcd/storage/transfer/check-received.ts", () => ({ checkReceived: () => Promise.resolve() }));
+vi.mock("#etcd-core/storage/transfer/check-received.ts", () => ({ checkReceived: () => Promise.resolve() }));
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
-vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
+vi.mock("#etcd-core/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),
   SEGMENT_BYTES: 4096,
 }));

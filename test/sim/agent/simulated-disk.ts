@@ -6,7 +6,7 @@ import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
 import type { ListedBackup, StoredData } from "#agent/rules/machine-status.ts";
 import type { AppliedPieces, BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { type Backup, storeBackup } from "./backups.ts";

@@ -1,10 +1,10 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
-import { createAddedMember } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { encodeMemberContext } from "#etcd/members/member-json.ts";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import { createAddedMember } from "#etcd-core/members/founding.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { unreachable } from "#lib/assert.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import { NO_BYTES } from "#raft/message.ts";

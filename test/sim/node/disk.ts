@@ -5,11 +5,11 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readContents } from "#etcd/wal/contents.ts";
-import { RecordEncoder } from "#etcd/wal/encoder.ts";
-import type { SnapshotMark, WalWrite } from "#etcd/wal/interfaces.ts";
-import { formatSegmentName, type SegmentName } from "#etcd/wal/segment-name.ts";
-import { readValidMarks } from "#etcd/wal/wal.ts";
+import { readContents } from "#etcd-core/wal/contents.ts";
+import { RecordEncoder } from "#etcd-core/wal/encoder.ts";
+import type { SnapshotMark, WalWrite } from "#etcd-core/wal/interfaces.ts";
+import { formatSegmentName, type SegmentName } from "#etcd-core/wal/segment-name.ts";
+import { readValidMarks } from "#etcd-core/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { EMPTY_HARD_STATE, type HardState, isEmptyHardState, type Snapshot } from "#raft/message.ts";

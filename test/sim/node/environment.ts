@@ -1,6 +1,6 @@
 /** The services that the simulated world provides to a node. */
 
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { Message, NodeId } from "#raft/message.ts";
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import type { Random } from "../random.ts";

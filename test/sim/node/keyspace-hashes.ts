@@ -1,7 +1,7 @@
 /** Checks that HashKV depends only on the revision and the compact revision: not on the member, a restart, or a compaction's progress. */
 
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import { computeKvHash } from "#etcd/storage/hashes.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import { computeKvHash } from "#etcd-core/storage/hashes.ts";
 import { Violation } from "../violation.ts";
 
 export class KeyspaceHashes {

@@ -3,8 +3,8 @@
  * first node to apply a change records it, and all others must agree.
  */
 
-import { type Watch, type WatchBatch, WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
-import { computeKvHash } from "#etcd/storage/hashes.ts";
+import { type Watch, type WatchBatch, WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
+import { computeKvHash } from "#etcd-core/storage/hashes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { RequestOutcome as NodeOutcome } from "#node/replica/effects.ts";
 import type { Replica } from "#node/replica/replica.ts";

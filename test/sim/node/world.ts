@@ -4,9 +4,9 @@
  */
 
 import { join } from "node:path";
-import { foundCluster } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { must } from "#lib/assert.ts";
 import { type Message, MessageType, type NodeId } from "#raft/message.ts";
 import { checkHistory } from "#test/support/linearizability/history.ts";

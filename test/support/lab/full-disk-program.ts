@@ -1,9 +1,9 @@
 /** Writes a log to a small disk until it is full, and prints the outcome as JSON. */
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
-import { readContents } from "#etcd/wal/contents.ts";
-import { createWal } from "#etcd/wal/wal.ts";
+import { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
+import { readContents } from "#etcd-core/wal/contents.ts";
+import { createWal } from "#etcd-core/wal/wal.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 

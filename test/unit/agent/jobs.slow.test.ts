@@ -9,10 +9,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { runJob } from "#agent/backup/jobs/run-job.ts";
 import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 

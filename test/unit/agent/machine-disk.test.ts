@@ -7,11 +7,11 @@ import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { backUpStopped } from "#agent/backup/jobs/replay-jobs.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { createWal, walExists } from "#etcd/wal/wal.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { createWal, walExists } from "#etcd-core/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 
 test("an agent's state is private, and outlasts the member's data", async () => {

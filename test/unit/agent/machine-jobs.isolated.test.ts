@@ -14,7 +14,7 @@ import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 import { runInProcess } from "./backup/jobs/run-in-process.ts";

@@ -20,9 +20,9 @@ const AT_START = [
   "src/lib/version.ts",
   "src/main.ts",
   "src/node/bootstrap/bootstrap.ts",
-  "src/etcd/config/load-yaml.ts",
-  "src/etcd/state/auth/bcrypt.ts",
-  "src/etcd/state/auth/jwt-tokens.ts",
+  "src/etcd-core/config/load-yaml.ts",
+  "src/etcd-core/state/auth/bcrypt.ts",
+  "src/etcd-core/state/auth/jwt-tokens.ts",
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/backup/jobs/job-table.ts",
   "src/agent/backup/backup-store.ts",

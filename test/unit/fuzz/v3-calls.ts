@@ -6,7 +6,7 @@
 import { deepStrictEqual } from "node:assert";
 import { create } from "@bufbuild/protobuf";
 import { Registry } from "@prometheus-io/client";
-import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
+import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api } from "#node/api/v3/api.ts";

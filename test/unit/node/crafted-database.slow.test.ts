@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, test } from "vitest";
-import { createFile, PAGE_BYTES } from "#etcd/storage/sqlite-file.ts";
-import { checkReceived } from "#etcd/storage/transfer/check-received.ts";
+import { createFile, PAGE_BYTES } from "#etcd-core/storage/sqlite-file.ts";
+import { checkReceived } from "#etcd-core/storage/transfer/check-received.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const BRANCHES = 400;

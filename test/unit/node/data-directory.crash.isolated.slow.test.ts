@@ -9,14 +9,14 @@ import { type BuildInput, buildCluster } from "#agent/backup/jobs/replay-jobs.ts
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { copyMember } from "#cli/ctl/commands/backup.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
-import { restoreMember } from "#etcd/data-dir/restore-member.ts";
-import { defragmentFile } from "#etcd/storage/defragment-file.ts";
-import { exportForEtcd, exportSnapshot } from "#etcd/storage/export-backend.ts";
-import { findNewestGeneration, getGenerationPath, removeGeneration } from "#etcd/storage/generations.ts";
-import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
-import { walExists } from "#etcd/wal/wal.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
+import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
+import { defragmentFile } from "#etcd-core/storage/defragment-file.ts";
+import { exportForEtcd, exportSnapshot } from "#etcd-core/storage/export-backend.ts";
+import { findNewestGeneration, getGenerationPath, removeGeneration } from "#etcd-core/storage/generations.ts";
+import { checkSnapshotHash } from "#etcd-core/storage/snapshot-file.ts";
+import { walExists } from "#etcd-core/wal/wal.ts";
 import { hasCode } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import { Random } from "#test/sim/random.ts";
@@ -26,7 +26,7 @@ import { SEED } from "#test/support/seed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { NEW_CLUSTER, openDisk, RUNNING } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import {
   drawWrites,
   loadSnapshot,
@@ -34,7 +34,7 @@ import {
   readState,
   takeSnapshot,
   type V3State,
-} from "#test/unit/etcd/state/support/v3-model.ts";
+} from "#test/unit/etcd-core/state/support/v3-model.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
@@ -44,14 +44,14 @@ vi.mock("#agent/backup/jobs/run-job.ts", async (original) => ({
   runJob: (_name: "buildCluster", input: BuildInput) => buildCluster(input),
 }));
 // The check of a received file needs a child process, which an upgraded node does not start.
-vi.mock("#etcd/storage/transfer/check-received.ts", async (original) => {
-  const { findDefect } = await original<typeof import("#etcd/storage/transfer/check-received.ts")>();
+vi.mock("#etcd-core/storage/transfer/check-received.ts", async (original) => {
+  const { findDefect } = await original<typeof import("#etcd-core/storage/transfer/check-received.ts")>();
   const checkReceived: (file: Parameters<typeof findDefect>[0]) => Promise<void> = (file) =>
     Promise.resolve(expect(findDefect(file)).toBeUndefined());
   return { checkReceived };
 });
 // Every start reads the unused space of the log's last segment, which is normally 64 MB.
-vi.mock("#etcd/wal/file-wal.ts", async (original) => ({
+vi.mock("#etcd-core/wal/file-wal.ts", async (original) => ({
   ...(await original<object>()),
   SEGMENT_BYTES: 4096,
 }));

@@ -4,15 +4,15 @@ import { once } from "node:events";
 import { globSync, openSync, readFileSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { openBackend } from "#etcd/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
+import { openBackend } from "#etcd-core/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { createSnapFolder, fill } from "#test/unit/etcd/storage/support/files.ts";
-import { write } from "#test/unit/etcd/storage/support/key-values.ts";
-import { findWindowViolation } from "#test/unit/etcd/storage/support/window.ts";
+import { createSnapFolder, fill } from "#test/unit/etcd-core/storage/support/files.ts";
+import { write } from "#test/unit/etcd-core/storage/support/key-values.ts";
+import { findWindowViolation } from "#test/unit/etcd-core/storage/support/window.ts";
 
-const PROGRAM = join(import.meta.dirname, "../etcd/storage/support/window-program.ts");
+const PROGRAM = join(import.meta.dirname, "../etcd-core/storage/support/window-program.ts");
 const KILLS = 6;
 
 const open = (folder: string): Promise<SqliteBackend> =>

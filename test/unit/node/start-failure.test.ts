@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { logStartFailure } from "#node/start-failure.ts";

@@ -8,7 +8,7 @@ import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
 import { type MemberRequest, requestMember } from "#wire/client/http-client.ts";
 import { revoke } from "#wire/pki/authority.ts";

@@ -5,13 +5,13 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
-import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import { importBbolt } from "#etcd/storage/import-bbolt.ts";
-import { openWal } from "#etcd/wal/wal.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
+import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import { importBbolt } from "#etcd-core/storage/import-bbolt.ts";
+import { openWal } from "#etcd-core/wal/wal.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type MemberData, openData } from "#node/member/data/open-data.ts";
@@ -31,7 +31,7 @@ import {
   takeSnapshot,
   V3Model,
   type V3State,
-} from "#test/unit/etcd/state/support/v3-model.ts";
+} from "#test/unit/etcd-core/state/support/v3-model.ts";
 import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 

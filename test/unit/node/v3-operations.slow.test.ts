@@ -2,9 +2,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { BboltDatabase } from "#etcd/bbolt/database.ts";
-import type { BackendView } from "#etcd/storage/backend.ts";
-import { SegmentFile } from "#etcd/wal/segment-file.ts";
+import { BboltDatabase } from "#etcd-core/bbolt/database.ts";
+import type { BackendView } from "#etcd-core/storage/backend.ts";
+import { SegmentFile } from "#etcd-core/wal/segment-file.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";

@@ -1,6 +1,6 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { withDiscoveryDomain } from "#node/start.ts";
 

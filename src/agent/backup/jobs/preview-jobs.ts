@@ -10,8 +10,8 @@ import {
   type LeaseSummary,
 } from "#agent/rules/backups/restored-keys.ts";
 import { INTERNAL_PREFIX } from "#agent/rules/membership/join-record.ts";
-import { BboltReader } from "#etcd/bbolt/reader.ts";
-import { decodeRevisionKey } from "#etcd/storage/revision-key.ts";
+import { BboltReader } from "#etcd-core/bbolt/reader.ts";
+import { decodeRevisionKey } from "#etcd-core/storage/revision-key.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";

@@ -4,11 +4,15 @@
  */
 
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
-import type { BboltDatabase } from "#etcd/bbolt/database.ts";
-import { BboltReader } from "#etcd/bbolt/reader.ts";
-import { type BboltBucket, type BboltItem, layOutFile } from "#etcd/bbolt/writer.ts";
-import { decodeRevisionKey, encodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";
-import { withHash } from "#etcd/storage/snapshot-file.ts";
+import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
+import { BboltReader } from "#etcd-core/bbolt/reader.ts";
+import { type BboltBucket, type BboltItem, layOutFile } from "#etcd-core/bbolt/writer.ts";
+import {
+  decodeRevisionKey,
+  encodeRevisionKey,
+  SCHEDULED_COMPACTION,
+} from "#etcd-core/storage/revision-key.ts";
+import { withHash } from "#etcd-core/storage/snapshot-file.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";

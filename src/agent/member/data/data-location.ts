@@ -5,7 +5,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage, isExpectedError } from "#lib/errors.ts";
 
 /** A data directory. An empty `walDir` means `member/wal`. */

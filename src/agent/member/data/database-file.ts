@@ -1,13 +1,13 @@
 /** Reads a v3 database in the same way whether etcd or a node wrote it. */
 
 import { LEFT_KEY, parseLeft } from "#agent/rules/membership/join-record.ts";
-import type { BboltDatabase } from "#etcd/bbolt/database.ts";
-import { readBbolt } from "#etcd/bbolt/reader.ts";
-import { type BackendBucket, BUCKETS, type StoredRevision } from "#etcd/storage/backend.ts";
-import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
-import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd/storage/revision-key.ts";
-import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
-import { type FileContents, readSqlite } from "#etcd/storage/sqlite-file.ts";
+import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
+import { readBbolt } from "#etcd-core/bbolt/reader.ts";
+import { type BackendBucket, BUCKETS, type StoredRevision } from "#etcd-core/storage/backend.ts";
+import { readFileConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
+import { decodeRevisionKey, SCHEDULED_COMPACTION } from "#etcd-core/storage/revision-key.ts";
+import { checkSnapshotHash } from "#etcd-core/storage/snapshot-file.ts";
+import { type FileContents, readSqlite } from "#etcd-core/storage/sqlite-file.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";

@@ -3,12 +3,12 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { EMPTY_LOG, type LogPosition } from "#agent/rules/lineage.ts";
-import { hasBboltData } from "#etcd/bbolt/reader.ts";
-import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { decodeContext } from "#etcd/members/member-json.ts";
-import { readFileConsistentIndex } from "#etcd/storage/consistent-index.ts";
-import { findNewestGeneration, getGenerationPath } from "#etcd/storage/generations.ts";
+import { hasBboltData } from "#etcd-core/bbolt/reader.ts";
+import { type DataPaths, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { decodeContext } from "#etcd-core/members/member-json.ts";
+import { readFileConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
+import { findNewestGeneration, getGenerationPath } from "#etcd-core/storage/generations.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";

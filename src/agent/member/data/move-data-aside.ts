@@ -3,8 +3,8 @@
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";

@@ -4,10 +4,10 @@
  */
 
 import type { LogPosition } from "#agent/rules/lineage.ts";
-import { decodeNextState, decodeRecordData } from "#etcd/wal/contents.ts";
-import { type LocatedRecord, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
-import { decodeMark, RecordType } from "#etcd/wal/record.ts";
-import { walMismatchError, walOpenError } from "#etcd/wal/wal-error.ts";
+import { decodeNextState, decodeRecordData } from "#etcd-core/wal/contents.ts";
+import { type LocatedRecord, listSegments, readRecords, selectSegments } from "#etcd-core/wal/log-reader.ts";
+import { decodeMark, RecordType } from "#etcd-core/wal/record.ts";
+import { walMismatchError, walOpenError } from "#etcd-core/wal/wal-error.ts";
 import { EMPTY_HARD_STATE, type Entry } from "#raft/message.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
 

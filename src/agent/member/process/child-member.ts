@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberProcess } from "#agent/machine.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { ExitErrorFinder, NO_ERROR } from "#agent/rules/member-failures.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { hasCode } from "#lib/errors.ts";
 import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import { readMemberStatus } from "../member-status.ts";

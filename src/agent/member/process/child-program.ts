@@ -8,8 +8,8 @@ import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/ma
 import { findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
-import { checkDataOwner } from "#etcd/data-dir/check-data-owner.ts";
-import { removeProxyFolder } from "#etcd/data-dir/data-dir.ts";
+import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
+import { removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
 import type { Problem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import type { MemberSettings } from "../settings/agent-settings.ts";
 
 /** A member counts as advancing for this long after its start, and after each sign of progress. */

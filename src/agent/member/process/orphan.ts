@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import * as v from "valibot";
-import { lockFile } from "#etcd/data-dir/data-dir-lock.ts";
+import { lockFile } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { EnvironmentError, hasCode } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";

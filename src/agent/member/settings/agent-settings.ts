@@ -1,7 +1,7 @@
 /** An agent's settings. They are plain data, so that they can be sent to a child process as JSON. */
 
 import type { JoinPolicy } from "#agent/machine.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { Retention } from "#lib/flags/retention-flag.ts";
 import type { MemberCredentials } from "../cluster-access.ts";
 

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { parseDialTarget } from "#wire/client/dial-target.ts";
 import { type DataLocation, getAgentFolder } from "../data/data-location.ts";

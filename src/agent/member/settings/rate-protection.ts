@@ -1,7 +1,7 @@
 /** Says from a member's settings how well its ports are protected. */
 
 import { isLocalUrl, isPlainUrl, listRemoteUrls } from "#agent/rules/contact.ts";
-import type { TlsFlags } from "#etcd/config/node-config.ts";
+import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import type { Protection, ProtectionLevel } from "#wire/signed/protection.ts";
 import type { MemberSettings } from "./agent-settings.ts";
 

@@ -1,7 +1,7 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
 import { existsSync } from "node:fs";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { UsageError } from "#lib/errors.ts";
 import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";

@@ -44,7 +44,7 @@ export const defrag = command({
 });
 
 async function defragmentStopped(dataDir: string): Promise<void> {
-  const { defragmentFile } = await import("#etcd/storage/defragment-file.ts");
+  const { defragmentFile } = await import("#etcd-core/storage/defragment-file.ts");
   const { withStoppedMember } = await import("../stopped-member.ts");
   const work = () => withStoppedMember({ dataDir, walDir: "" }, defragmentFile);
   const { bytesBefore, bytes } = await withProgress(`defragmenting ${dataDir}`, work);

@@ -1,6 +1,6 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
-import { lacksQuorum } from "#etcd/cluster/reconfig-check.ts";
+import { lacksQuorum } from "#etcd-core/cluster/reconfig-check.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";

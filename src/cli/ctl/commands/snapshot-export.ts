@@ -3,7 +3,7 @@
  * `member/snap/db`, from which etcd continues where the member stopped.
  */
 
-import { exportForEtcd, exportSnapshot } from "#etcd/storage/export-backend.ts";
+import { exportForEtcd, exportSnapshot } from "#etcd-core/storage/export-backend.ts";
 import { text } from "#lib/flags/flags.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";

@@ -5,10 +5,10 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
-import { restoreMember } from "#etcd/data-dir/restore-member.ts";
-import { type FoundedCluster, foundCluster } from "#etcd/members/founding.ts";
-import { checkSnapshotHash } from "#etcd/storage/snapshot-file.ts";
+import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
+import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
+import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
+import { checkSnapshotHash } from "#etcd-core/storage/snapshot-file.ts";
 import { boolean, type FlagValues, integer, text, toVariableName } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { resolveFlagValues, withVariables } from "#lib/flags/parse.ts";

@@ -1,7 +1,7 @@
 /** `snapshot status`: summarizes a snapshot or an etcd database. Source: etcd `etcdutl/snapshot/v3_snapshot.go` (Status). */
 
-import { readBbolt } from "#etcd/bbolt/reader.ts";
-import { type BboltStatus, computeBboltStatus } from "#etcd/storage/bbolt-status.ts";
+import { readBbolt } from "#etcd-core/bbolt/reader.ts";
+import { type BboltStatus, computeBboltStatus } from "#etcd-core/storage/bbolt-status.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { command } from "../command.ts";
 import { getSingleArgument } from "../exit.ts";

@@ -2,10 +2,10 @@
 
 import { once } from "node:events";
 import { join } from "node:path";
-import { decodeRecordData } from "#etcd/wal/contents.ts";
-import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#etcd/wal/describe.ts";
-import { type LogEnd, listSegments, readRecords, selectSegments } from "#etcd/wal/log-reader.ts";
-import { RecordType } from "#etcd/wal/record.ts";
+import { decodeRecordData } from "#etcd-core/wal/contents.ts";
+import { describeEntry, describeRecord, ENTRY_KINDS, type EntryKind } from "#etcd-core/wal/describe.ts";
+import { type LogEnd, listSegments, readRecords, selectSegments } from "#etcd-core/wal/log-reader.ts";
+import { RecordType } from "#etcd-core/wal/record.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { boolean, integer, list } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";

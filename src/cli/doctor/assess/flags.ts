@@ -1,6 +1,6 @@
 /** Checks a member's flags and certificates. */
 
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { plural } from "#lib/plural.ts";
 import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
 import { formatDistinguishedName, isSignedBy } from "#wire/pki/key-pair.ts";

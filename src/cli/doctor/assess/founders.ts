@@ -1,6 +1,6 @@
 /** Compares a member's `--initial-cluster` with its data and with the settings of the other members. */
 
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
 import type { DiskFacts } from "../collect/disk.ts";

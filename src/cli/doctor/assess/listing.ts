@@ -1,7 +1,7 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
 import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
-import type { Member } from "#etcd/members/member.ts";
+import type { Member } from "#etcd-core/members/member.ts";
 import { plural } from "#lib/plural.ts";
 import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";

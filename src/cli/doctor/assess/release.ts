@@ -1,8 +1,8 @@
 /** Finds settings that the member's release of etcd does not have. `quorate node` accepts those of all releases. */
 
 import { checkStoredVersion, type DataFormat } from "#agent/rules/membership/check-version.ts";
-import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";

@@ -1,7 +1,7 @@
 /** Reads a `--discovery` token with the CAs that the member trusts, because doctor's own TLS flags would hide a missing CA. */
 
 import { existsSync } from "node:fs";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
 import { chooseTls } from "../choose-tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";

@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { relative } from "node:path";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { findNearestExisting } from "../collect/disk.ts";
 import type { SystemAccount } from "../files/launch.ts";
 import { error, type Finding, unchecked } from "../finding.ts";

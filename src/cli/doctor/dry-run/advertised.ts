@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { type ListenUrl, parseUrl } from "#lib/flags/go-url.ts";
 import { probeConnection } from "#wire/client/probe-connection.ts";
 import { openTlsFiles } from "#wire/pki/client-tls.ts";

@@ -1,6 +1,6 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { checkJoinsWithoutToken } from "#node/bootstrap/bootstrap.ts";

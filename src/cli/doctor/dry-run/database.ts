@@ -3,11 +3,11 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { findNewestSnapshot } from "#cli/support/newest-snapshot.ts";
-import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { type DataPaths, getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { inspectBbolt } from "#etcd/storage/open-backend.ts";
-import { readContents } from "#etcd/wal/contents.ts";
+import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { type DataPaths, getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { inspectBbolt } from "#etcd-core/storage/open-backend.ts";
+import { readContents } from "#etcd-core/wal/contents.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { checkEtcdData, checkSingleLog } from "#node/member/data/data-checks.ts";

@@ -3,7 +3,7 @@
 import { type Explanation, explainJoin } from "#agent/dry-run.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";

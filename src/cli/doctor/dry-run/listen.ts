@@ -2,7 +2,7 @@
 import { existsSync, lstatSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import type { Logger } from "pino";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { resolveListenUrls } from "#node/member/listen-names.ts";
 import { type ListenerPlan, planClientListeners, toListenAddress } from "#node/member/listeners.ts";
 import { listen } from "#wire/server/listen.ts";

@@ -2,7 +2,7 @@
  * Checks a peer certificate that names its member only through a wildcard. Peers match a wildcard only against the
  * reverse DNS name of the connecting address.
  */
-import type { NodeConfig } from "#etcd/config/node-config.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
 import { checkRemoteHost } from "#wire/pki/remote-host.ts";
 import { resolveHost } from "../dns-query.ts";

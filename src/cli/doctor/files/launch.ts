@@ -1,8 +1,8 @@
 /** How a member is started: its arguments, its variables, and where it runs. Every file format is reduced to this. */
 
 import { basename } from "node:path";
-import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";

@@ -1,6 +1,6 @@
 /** Recognises the files that hold only settings: a join URL, `ETCD_` variables, or etcd's own YAML. */
 
-import { FILE_KEYS } from "#etcd/config/node-file.ts";
+import { FILE_KEYS } from "#etcd-core/config/node-file.ts";
 import { unchecked } from "../finding.ts";
 import { readEnvironmentFile } from "./environment-file.ts";
 import { type InspectedLaunch, LOCAL_SITE } from "./launch.ts";

@@ -4,8 +4,8 @@
  * it in a setting.
  */
 
-import { ETCD_PREFIX } from "#etcd/config/etcd-dialect.ts";
-import { NODE_FLAGS } from "#etcd/config/node-flags.ts";
+import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
+import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { toVariableName } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 

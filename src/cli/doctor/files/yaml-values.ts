@@ -1,5 +1,5 @@
 /** Access to YAML documents whose shape is not known. */
-import { loadYaml } from "#etcd/config/load-yaml.ts";
+import { loadYaml } from "#etcd-core/config/load-yaml.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { notUnderstoodError } from "./launch.ts";
 

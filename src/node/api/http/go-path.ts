@@ -2,7 +2,7 @@
  * Parses and cleans request targets like Go's server and its `ServeMux`, which redirects to the cleaned path. Pure.
  * Source: Go `net/http/server.go` cleanPath, Redirect; `net/url/url.go`.
  */
-import { cleanPath } from "#etcd/state/v2store/path.ts";
+import { cleanPath } from "#etcd-core/state/v2store/path.ts";
 import { unescapePercent } from "./go-query.ts";
 
 export interface RequestTarget {

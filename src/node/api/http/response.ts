@@ -3,8 +3,8 @@
  * `server/etcdserver/api/v2http/httptypes/errors.go`, Go `net/http`.
  */
 
-import { renderError } from "#etcd/state/v2store/render.ts";
-import { V2_ERRORS, type V2Error } from "#etcd/state/v2store/v2-error.ts";
+import { renderError } from "#etcd-core/state/v2store/render.ts";
+import { V2_ERRORS, type V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { formatLocationHeader, renderMovedPage } from "./go-path.ts";
 

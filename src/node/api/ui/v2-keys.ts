@@ -1,7 +1,7 @@
 /** The key browser's access to v2 keys, with the same authorization as the v2 API. */
 
-import type { Event, NodeView } from "#etcd/state/v2store/event.ts";
-import { V2_ERRORS, V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { Event, NodeView } from "#etcd-core/state/v2store/event.ts";
+import { V2_ERRORS, V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { cleanMuxPath } from "../http/go-path.ts";
 import type { ApiRequest } from "../http/request.ts";

@@ -5,7 +5,7 @@
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { exponentialBuckets, type Registry } from "@prometheus-io/client";
-import type { OperationCount } from "#etcd/state/v2store/statistics.ts";
+import type { OperationCount } from "#etcd-core/state/v2store/statistics.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import { isLearner, type V2Node } from "./v2-node.ts";

@@ -4,15 +4,15 @@
  */
 
 import type { Logger } from "pino";
-import { type Event, isCreated, type OpenListing } from "#etcd/state/v2store/event.ts";
-import { cleanPath } from "#etcd/state/v2store/path.ts";
+import { type Event, isCreated, type OpenListing } from "#etcd-core/state/v2store/event.ts";
+import { cleanPath } from "#etcd-core/state/v2store/path.ts";
 import {
   getEventValueLength,
   PIECE_CHARACTERS,
   renderEvent,
   renderPieces,
-} from "#etcd/state/v2store/render.ts";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+} from "#etcd-core/state/v2store/render.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { joinParameters, type Parameters, parseMediaType, parseParameters } from "../http/go-query.ts";

@@ -3,10 +3,10 @@
  * with a result or an `ApiError`.
  */
 
-import type { Member } from "#etcd/members/member.ts";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import type { TreeStore } from "#etcd/state/v2store/tree-store.ts";
-import type { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import type { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
+import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import type { Request } from "#wire/proto/request.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 

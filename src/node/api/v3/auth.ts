@@ -7,7 +7,7 @@
 import { create, type DescMessage, type DescMethodUnary } from "@bufbuild/protobuf";
 import { type GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { customAlphabet } from "nanoid";
-import { buildPasswordFields, canBeProposed } from "#etcd/state/old-members.ts";
+import { buildPasswordFields, canBeProposed } from "#etcd-core/state/old-members.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";

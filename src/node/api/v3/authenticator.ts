@@ -5,9 +5,9 @@
  */
 
 import type { Logger } from "pino";
-import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
-import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
-import { parseTokenIndex } from "#etcd/state/auth/simple-tokens.ts";
+import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
+import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
+import { parseTokenIndex } from "#etcd-core/state/auth/simple-tokens.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";

@@ -4,7 +4,7 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { isBelowCluster } from "#etcd/cluster/version.ts";
+import { isBelowCluster } from "#etcd-core/cluster/version.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { adaptErrorToRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";

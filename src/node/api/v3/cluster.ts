@@ -1,7 +1,7 @@
 /** `etcdserverpb.Cluster`. Source: etcd `server/etcdserver/api/v3rpc/member.go`, `client/pkg/types/urls.go`. */
 
 import { create } from "@bufbuild/protobuf";
-import { type Member as ClusterMember } from "#etcd/members/member.ts";
+import { type Member as ClusterMember } from "#etcd-core/members/member.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { Cluster, type Member, MemberSchema, type ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";

@@ -1,6 +1,6 @@
 /** Keeps the values of an unfinished response from being compacted. */
 
-import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
+import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import type { EncodedMessage } from "#wire/proto/pieces.ts";

@@ -1,8 +1,8 @@
 /** The settings and parts that the v3 services share. `createV3Api` creates them once. */
 import type { Registry } from "@prometheus-io/client";
 import type { Logger } from "pino";
-import type { V3Config } from "#etcd/config/v3-config.ts";
-import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
+import type { V3Config } from "#etcd-core/config/v3-config.ts";
+import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import type { Passwords } from "../passwords.ts";
 import type { Authenticator } from "./authenticator.ts";

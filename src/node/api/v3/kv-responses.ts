@@ -3,9 +3,13 @@
  * has been read, so that few objects survive a garbage collection. Pure. Source: etcd `api/etcdserverpb/rpc.proto`.
  */
 
-import type { OpenRange } from "#etcd/state/mvcc/range.ts";
-import { RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, type ResponseSize } from "#etcd/state/mvcc/range-size.ts";
-import type { OpenWrite } from "#etcd/state/mvcc/write.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
+import {
+  RESPONSE_BYTES_MAX,
+  RESPONSE_TOO_LARGE,
+  type ResponseSize,
+} from "#etcd-core/state/mvcc/range-size.ts";
+import type { OpenWrite } from "#etcd-core/state/mvcc/write.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
 import {

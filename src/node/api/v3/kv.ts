@@ -1,24 +1,24 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
-import type { AuthCaller } from "#etcd/state/auth/caller.ts";
-import type { V3Command } from "#etcd/state/command.ts";
-import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd/state/mvcc/compare-limit.ts";
-import type { OpenRange } from "#etcd/state/mvcc/range.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { V3Command } from "#etcd-core/state/command.ts";
+import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd-core/state/mvcc/compare-limit.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
 import {
   KEY_BYTES,
   RESPONSE_BYTES_MAX,
   RESPONSE_TOO_LARGE,
   WHOLE_RANGE_BYTES,
-} from "#etcd/state/mvcc/range-size.ts";
+} from "#etcd-core/state/mvcc/range-size.ts";
 import {
   checkDeleteRequest,
   checkPutRequest,
   checkRangeRequest,
   checkTxn,
   isReadOnlyTxn,
-} from "#etcd/state/mvcc/txn-check.ts";
-import type { OpenWrite } from "#etcd/state/mvcc/write.ts";
-import { checkProposal } from "#etcd/state/permissions.ts";
+} from "#etcd-core/state/mvcc/txn-check.ts";
+import type { OpenWrite } from "#etcd-core/state/mvcc/write.ts";
+import { checkProposal } from "#etcd-core/state/permissions.ts";
 import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import { runWithReservation } from "#wire/grpc/run-with-reservation.ts";

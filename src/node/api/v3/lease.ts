@@ -1,8 +1,8 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
 import { create } from "@bufbuild/protobuf";
-import type { AuthCaller } from "#etcd/state/auth/caller.ts";
-import { checkRenewal } from "#etcd/state/permissions.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import { checkRenewal } from "#etcd-core/state/permissions.ts";
 import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";

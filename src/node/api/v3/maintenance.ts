@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
-import { getStorageVersion } from "#etcd/cluster/presented-version.ts";
+import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";

@@ -5,9 +5,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
-import type { V3Command } from "#etcd/state/command.ts";
-import { checkProposal, needsCurrentAuthState } from "#etcd/state/permissions.ts";
+import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
+import type { V3Command } from "#etcd-core/state/command.ts";
+import { checkProposal, needsCurrentAuthState } from "#etcd-core/state/permissions.ts";
 import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import {

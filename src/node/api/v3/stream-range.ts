@@ -4,10 +4,10 @@
  */
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
-import { isFiltered } from "#etcd/state/mvcc/range.ts";
-import { PART_BYTES, RangeCursor } from "#etcd/state/mvcc/range-cursor.ts";
-import { checkRangeRequest } from "#etcd/state/mvcc/txn-check.ts";
-import { checkProposal } from "#etcd/state/permissions.ts";
+import { isFiltered } from "#etcd-core/state/mvcc/range.ts";
+import { PART_BYTES, RangeCursor } from "#etcd-core/state/mvcc/range-cursor.ts";
+import { checkRangeRequest } from "#etcd-core/state/mvcc/txn-check.ts";
+import { checkProposal } from "#etcd-core/state/permissions.ts";
 import { runScheduled } from "#lib/run-scheduled.ts";
 import type { ServerStream } from "#wire/grpc/service.ts";
 import { type RangeStreamResultSchema } from "#wire/proto/gen/results_pb.ts";

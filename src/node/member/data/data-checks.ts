@@ -1,11 +1,11 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { parseSnapshotMembership } from "#etcd/cluster/replicated-state.ts";
-import { VERSION_KEY } from "#etcd/cluster/store-keys.ts";
-import { isBelowCluster } from "#etcd/cluster/version.ts";
-import type { DataPaths } from "#etcd/data-dir/data-paths.ts";
-import { walExists } from "#etcd/wal/wal.ts";
+import { parseSnapshotMembership } from "#etcd-core/cluster/replicated-state.ts";
+import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
+import { isBelowCluster } from "#etcd-core/cluster/version.ts";
+import type { DataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { walExists } from "#etcd-core/wal/wal.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";

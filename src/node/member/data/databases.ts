@@ -3,19 +3,19 @@
  * `server/etcdserver/backend.go` (openBackend, recoverSnapshotBackend).
  */
 import { setImmediate } from "node:timers/promises";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
-import { DEFAULT_COST, hashPassword, isValidBcryptCost } from "#etcd/state/auth/bcrypt.ts";
-import { V3Machine, type V3Options } from "#etcd/state/v3-machine.ts";
-import type { Backend } from "#etcd/storage/backend.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
+import { DEFAULT_COST, hashPassword, isValidBcryptCost } from "#etcd-core/state/auth/bcrypt.ts";
+import { V3Machine, type V3Options } from "#etcd-core/state/v3-machine.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
 import {
   installReceived,
   type LogState,
   type OpenBackendOptions,
   openBackend,
   prepareReceived,
-} from "#etcd/storage/open-backend.ts";
-import type { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
+} from "#etcd-core/storage/open-backend.ts";
+import type { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { must } from "#lib/assert.ts";
 import { getRequestTimeoutMs } from "#node/replica/requests.ts";
 

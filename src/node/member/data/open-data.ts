@@ -1,19 +1,19 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
 import type { Logger } from "pino";
-import { buildStandaloneLog } from "#etcd/cluster/force-new-cluster.ts";
-import { getNewestSupportedVersion } from "#etcd/cluster/presented-version.ts";
-import type { NodeConfig } from "#etcd/config/node-config.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd/data-dir/data-paths.ts";
-import { removeRegistrationMark } from "#etcd/data-dir/registration-mark.ts";
-import { buildFoundingEntries } from "#etcd/members/founding.ts";
-import type { Member } from "#etcd/members/member.ts";
-import { SnapshotFolder, type SnapshotMetrics } from "#etcd/snap/snapshot-folder.ts";
-import type { V3Machine, V3Options } from "#etcd/state/v3-machine.ts";
-import type { WalOptions } from "#etcd/wal/file-wal.ts";
-import type { Wal } from "#etcd/wal/interfaces.ts";
-import { createWal, openWal, readValidMarks, walExists } from "#etcd/wal/wal.ts";
+import { buildStandaloneLog } from "#etcd-core/cluster/force-new-cluster.ts";
+import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { type DataPaths, getDataPaths, makeDataFolder } from "#etcd-core/data-dir/data-paths.ts";
+import { removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
+import { buildFoundingEntries } from "#etcd-core/members/founding.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { SnapshotFolder, type SnapshotMetrics } from "#etcd-core/snap/snapshot-folder.ts";
+import type { V3Machine, V3Options } from "#etcd-core/state/v3-machine.ts";
+import type { WalOptions } from "#etcd-core/wal/file-wal.ts";
+import type { Wal } from "#etcd-core/wal/interfaces.ts";
+import { createWal, openWal, readValidMarks, walExists } from "#etcd-core/wal/wal.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";

@@ -1,10 +1,10 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
 import type { Logger } from "pino";
-import type { V3Config } from "#etcd/config/v3-config.ts";
-import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { Backend } from "#etcd/storage/backend.ts";
+import type { V3Config } from "#etcd-core/config/v3-config.ts";
+import { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, DatabaseOperations, KvHash } from "#node/api/v3/v3-node.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from "pino";
-import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
+import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 
 /**
  * After this many batches, a compaction waits for its hash before it continues. Running both would leave requests

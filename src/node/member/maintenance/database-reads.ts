@@ -3,8 +3,8 @@
  * for peer snapshots and compaction hashes bypass the queue.
  */
 
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { BackendView } from "#etcd/storage/backend.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { BackendView } from "#etcd-core/storage/backend.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 /**

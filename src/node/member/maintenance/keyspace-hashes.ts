@@ -5,8 +5,8 @@
  */
 
 import type { Logger } from "pino";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { BackendView } from "#etcd/storage/backend.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { BackendView } from "#etcd-core/storage/backend.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
 import type { DatabaseReads } from "./database-reads.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Logger } from "pino";
-import type { Backend, BackendView } from "#etcd/storage/backend.ts";
+import type { Backend, BackendView } from "#etcd-core/storage/backend.ts";
 import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { isUpgraded } from "#lib/start-thread.ts";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
 import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { restoreMember } from "#etcd/data-dir/restore-member.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { Random } from "#test/sim/random.ts";
@@ -26,7 +26,7 @@ import {
   buildTxn,
   deleteOp,
   putOp,
-} from "#test/unit/etcd/state/mvcc/support/requests.ts";
+} from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { toNumber } from "#wire/proto/codec.ts";
 import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
 import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";

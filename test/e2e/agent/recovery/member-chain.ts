@@ -9,7 +9,7 @@ import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { readMetadata } from "#etcd/wal/contents.ts";
+import { readMetadata } from "#etcd-core/wal/contents.ts";
 import type { Member } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";

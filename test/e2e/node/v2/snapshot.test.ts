@@ -2,8 +2,8 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { decodeSnapFile, encodeSnapFile } from "#etcd/snap/snap-file.ts";
-import { TreeStore } from "#etcd/state/v2store/tree-store.ts";
+import { decodeSnapFile, encodeSnapFile } from "#etcd-core/snap/snap-file.ts";
+import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { etcdctl, READY, startAgain, startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";

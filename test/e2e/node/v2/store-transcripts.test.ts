@@ -1,5 +1,5 @@
 /**
- * Checks the transcripts in `test/unit/etcd/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
+ * Checks the transcripts in `test/unit/etcd-core/state/v2store/transcripts` against a real etcd 3.4. `UPDATE=1` records them
  * again.
  */
 import { readFileSync, writeFileSync } from "node:fs";
@@ -8,8 +8,8 @@ import { expect, test } from "vitest";
 import { etcd34 } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { LiveStore } from "#test/unit/etcd/state/v2store/support/live.ts";
-import { TRANSCRIPTS } from "#test/unit/etcd/state/v2store/support/transcript-files.ts";
+import { LiveStore } from "#test/unit/etcd-core/state/v2store/support/live.ts";
+import { TRANSCRIPTS } from "#test/unit/etcd-core/state/v2store/support/transcript-files.ts";
 import { parseScript, runScript } from "#test/unit/raft/support/datadriven.ts";
 
 const TTL = /"expiration":"T"(?:,"ttl":(-?[1-9]\d*))?/g;

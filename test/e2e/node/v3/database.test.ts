@@ -2,10 +2,10 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { getGenerationPath } from "#etcd/storage/generations.ts";
-import { importBbolt } from "#etcd/storage/import-bbolt.ts";
-import { openBackend } from "#etcd/storage/open-backend.ts";
-import { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
+import { getGenerationPath } from "#etcd-core/storage/generations.ts";
+import { importBbolt } from "#etcd-core/storage/import-bbolt.ts";
+import { openBackend } from "#etcd-core/storage/open-backend.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
   ETCDS,
@@ -345,7 +345,7 @@ test("etcd 3.5 starts at the bumped, compacted revision of a snapshot restored b
 test("a full disk stops the database without losing durable data", async (context) => {
   const [lab] = openLab(context, smallDisks);
   const disk = await openSmallDisk(lab, "100m");
-  const program = join(import.meta.dirname, "../../../unit/etcd/storage/support/window-program.ts");
+  const program = join(import.meta.dirname, "../../../unit/etcd-core/storage/support/window-program.ts");
   const start = (): Program =>
     lab.start("window", process.execPath, [program, join(disk.dir, "snap"), "10000"], { place: disk.place });
   const first = start();

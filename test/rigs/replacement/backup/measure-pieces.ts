@@ -14,7 +14,7 @@ import { computeMedian, readMemoryBytes } from "#test/support/lab/rig/measure.ts
 import { pause } from "#test/support/lab/rig/time.ts";
 import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { type Programs, printRow } from "./busy-cluster.ts";
 

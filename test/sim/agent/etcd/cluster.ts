@@ -1,6 +1,6 @@
 /** The real state of one cluster, which no simulated machine can see, and the model of a member's data directory. */
 
-import type { FoundedCluster } from "#etcd/members/founding.ts";
+import type { FoundedCluster } from "#etcd-core/members/founding.ts";
 import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import type { ReportedAlarm } from "#wire/signed/messages.ts";
 import type { Host } from "../host.ts";

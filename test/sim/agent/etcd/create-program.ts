@@ -2,7 +2,7 @@
 
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
 import { parseMinor } from "#agent/rules/membership/check-version.ts";
-import { foundCluster } from "#etcd/members/founding.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkNotTooNew } from "../checkers/agent-stays.ts";
 import { checkFounder } from "../checkers/founding-is-safe.ts";

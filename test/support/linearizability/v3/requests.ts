@@ -1,7 +1,7 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
 
 import { create } from "@bufbuild/protobuf";
-import type { OpenRange } from "#etcd/state/mvcc/range.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
 import { must } from "#lib/assert.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { decodeMessage, toNumber } from "#wire/proto/codec.ts";

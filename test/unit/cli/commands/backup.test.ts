@@ -12,7 +12,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { createDatabase } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { StoredChains } from "#test/unit/agent/backup/pieces/stored-chain.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { TokenKey } from "#wire/signed/token-key.ts";
 
 const makeJoinUrl = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);

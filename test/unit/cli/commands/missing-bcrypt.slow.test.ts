@@ -41,7 +41,7 @@ test("a node without the bcrypt addon serves keys, and explains why it rejects a
 
 // The state machine turns only an RpcError into a rejection. Any other error stops the member before it can diverge.
 test("hashing a password of an etcd 3.4 proposal without the bcrypt addon throws an EnvironmentError", async () => {
-  const file = JSON.stringify(join(ROOT, "src/etcd/state/auth/bcrypt.ts"));
+  const file = JSON.stringify(join(ROOT, "src/etcd-core/state/auth/bcrypt.ts"));
   const { stderr } = await run(process.execPath, [
     "-e",
     `${HIDE_ADDON} require(${file}).hashPassword("p", 4)`,

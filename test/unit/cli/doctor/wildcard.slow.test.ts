@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { tryWildcard } from "#cli/doctor/dry-run/wildcard.ts";
-import { readNodeConfig } from "#etcd/config/read-node-config.ts";
+import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 

@@ -1,7 +1,7 @@
 /** Password hashes: compatibility with etcd's, caching, and the limits on concurrent checks. */
 
 import { expect, test } from "vitest";
-import { DEFAULT_COST } from "#etcd/state/auth/bcrypt.ts";
+import { DEFAULT_COST } from "#etcd-core/state/auth/bcrypt.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
 import { Passwords } from "#node/api/passwords.ts";
 import { openPasswords } from "./support/passwords.ts";

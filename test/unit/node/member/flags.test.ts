@@ -1,9 +1,9 @@
 /** The flags for a member's storage and background tasks, whose effects a client does not see at once. */
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { SnapshotFolder } from "#etcd/snap/snapshot-folder.ts";
-import { SqliteBackend } from "#etcd/storage/sqlite-backend.ts";
-import { FileWal } from "#etcd/wal/file-wal.ts";
+import { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
+import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
+import { FileWal } from "#etcd-core/wal/file-wal.ts";
 import type { RunningNode } from "#node/member/start.ts";
 import { CompactionRequestSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { failIfBootstrapped, joinCluster, Lab, newCluster, write } from "./running.ts";

@@ -2,12 +2,12 @@
 import { cpSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { readMembers } from "#etcd/cluster/member-buckets.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { readMembers } from "#etcd-core/cluster/member-buckets.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { buildTxn, putOp } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import {
   failIfBootstrapped,
   joinCluster,

@@ -4,11 +4,11 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { readMembers } from "#etcd/cluster/member-buckets.ts";
-import { createAddedMember } from "#etcd/members/founding.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
-import type { Backend } from "#etcd/storage/backend.ts";
-import { readConsistentIndex } from "#etcd/storage/consistent-index.ts";
+import { readMembers } from "#etcd-core/cluster/member-buckets.ts";
+import { createAddedMember } from "#etcd-core/members/founding.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
+import { readConsistentIndex } from "#etcd-core/storage/consistent-index.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { JwtTokens } from "#etcd/state/auth/jwt-tokens.ts";
+import { JwtTokens } from "#etcd-core/state/auth/jwt-tokens.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";

@@ -1,6 +1,6 @@
 /** The order of writes, with a WAL and a snapshot folder whose completion the test controls. */
 import { describe, expect, test } from "vitest";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { WriteQueue } from "#node/member/write-queue.ts";
 import type { DiskWrite } from "#node/replica/effects.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";

@@ -1,6 +1,6 @@
 import { createServer, type RequestListener } from "node:http";
 import { expect, test } from "vitest";
-import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd/cluster/rejection.ts";
+import { CHANGE_REJECTIONS, CHECK_REJECTIONS } from "#etcd-core/cluster/rejection.ts";
 import { getDowngradeEnabled, getMembers, getVersion, promoteMember } from "#node/peer/cluster-http.ts";
 import { listen } from "./support/serve.ts";
 

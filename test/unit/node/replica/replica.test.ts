@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { createAddedMember } from "#etcd/members/founding.ts";
-import { encodeMemberContext } from "#etcd/members/member-json.ts";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import { createAddedMember } from "#etcd-core/members/founding.ts";
+import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { must } from "#lib/assert.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import { EntryType, MessageType, NO_BYTES, proposal, raftMessage } from "#raft/message.ts";

@@ -4,9 +4,9 @@
  */
 
 import type { Logger } from "pino";
-import type { Event } from "#etcd/state/v2store/event.ts";
-import { compareAsBytes, getBaseName } from "#etcd/state/v2store/path.ts";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import type { Event } from "#etcd-core/state/v2store/event.ts";
+import { compareAsBytes, getBaseName } from "#etcd-core/state/v2store/path.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Passwords } from "#node/api/passwords.ts";
 import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";

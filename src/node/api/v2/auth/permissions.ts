@@ -4,7 +4,7 @@
  * `server/etcdserver/api/v2auth/auth.go`.
  */
 
-import { compareAsBytes } from "#etcd/state/v2store/path.ts";
+import { compareAsBytes } from "#etcd-core/state/v2store/path.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import type { Json } from "#node/api/http/json-splitter.ts";
 import { findJsonField, isObject } from "../json-value.ts";

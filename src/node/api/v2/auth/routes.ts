@@ -1,7 +1,7 @@
 /** `/v2/auth/users`, `/v2/auth/roles`, `/v2/auth/enable`. Source: etcd `server/etcdserver/api/v2http/client_auth.go`. */
 
 import type { Logger } from "pino";
-import { cleanPath } from "#etcd/state/v2store/path.ts";
+import { cleanPath } from "#etcd-core/state/v2store/path.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { parseParameters } from "#node/api/http/go-query.ts";

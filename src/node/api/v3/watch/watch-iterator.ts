@@ -1,7 +1,7 @@
 /** A watch inside the server, whose consumer pulls one batch of events at a time. */
 
-import type { WatchOptions } from "#etcd/state/mvcc/watch-group.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
+import type { WatchOptions } from "#etcd-core/state/mvcc/watch-group.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
 import type { ServerCall } from "#wire/grpc/service.ts";
 import { decodeMessage } from "#wire/proto/codec.ts";
 import type { Event } from "#wire/proto/gen/kv_pb.ts";

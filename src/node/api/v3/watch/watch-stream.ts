@@ -4,8 +4,8 @@
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
-import type { AuthCaller } from "#etcd/state/auth/caller.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#etcd/state/mvcc/watch-hub.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";

@@ -15,8 +15,8 @@ import {
   buildTxn,
   putOp,
   txnOp,
-} from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { loadSnapshot } from "#test/unit/etcd/state/support/v3-model.ts";
+} from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
+import { loadSnapshot } from "#test/unit/etcd-core/state/support/v3-model.ts";
 import { decodeMessage } from "#wire/proto/codec.ts";
 import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
 import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";

@@ -8,7 +8,7 @@ import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-fil
 import { chooseListed, getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
 import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";

@@ -7,7 +7,7 @@ import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { withHash } from "#etcd/storage/snapshot-file.ts";
+import { withHash } from "#etcd-core/storage/snapshot-file.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
 import { type Event, Event_EventType, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";

@@ -2,11 +2,11 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { moveDataAside } from "#agent/member/data/move-data-aside.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { getDataPaths } from "#etcd/data-dir/data-paths.ts";
-import { hasMemberData } from "#etcd/data-dir/has-member-data.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { fill, writeBbolt } from "#test/unit/etcd/storage/support/files.ts";
+import { fill, writeBbolt } from "#test/unit/etcd-core/storage/support/files.ts";
 
 const SEGMENT = "0000000000000000-0000000000000000.wal";
 const logger = { warn: vi.fn<() => void>() };

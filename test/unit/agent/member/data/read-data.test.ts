@@ -2,8 +2,8 @@ import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import { encodeMemberContext, encodePromoteContext } from "#etcd/members/member-json.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -14,8 +14,8 @@ import {
   storeMember,
   toEntries,
 } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
-import { writeBbolt } from "#test/unit/etcd/storage/support/files.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
+import { writeBbolt } from "#test/unit/etcd-core/storage/support/files.ts";
 import { formatId } from "#wire/proto/member-id.ts";
 
 const IDS = { clusterId: formatId(OLD_CLUSTER.id), memberId: formatId(OLD_MEMBER.id) };

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { StoredLog } from "#agent/member/data/stored-log.ts";
 import { EMPTY_LOG } from "#agent/rules/lineage.ts";
-import { readContents } from "#etcd/wal/contents.ts";
+import { readContents } from "#etcd-core/wal/contents.ts";
 import { Random } from "#test/sim/random.ts";
 import { SEED } from "#test/support/seed.ts";
 import { storeMember, toEntries } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { buildPut } from "#test/unit/etcd/state/mvcc/support/requests.ts";
+import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 
 test("a log with overwritten entries streams the same entries as a member reads at its start", async () => {
   const random = new Random(SEED);

@@ -2,13 +2,13 @@ import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { lockDataDir } from "#etcd/data-dir/data-dir-lock.ts";
-import type { Backend } from "#etcd/storage/backend.ts";
-import { getGenerationPath } from "#etcd/storage/generations.ts";
-import { openBackend } from "#etcd/storage/open-backend.ts";
+import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
+import { getGenerationPath } from "#etcd-core/storage/generations.ts";
+import { openBackend } from "#etcd-core/storage/open-backend.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { buildBboltFile, fill, writeBbolt } from "#test/unit/etcd/storage/support/files.ts";
+import { buildBboltFile, fill, writeBbolt } from "#test/unit/etcd-core/storage/support/files.ts";
 
 /** A data directory with a database. */
 async function createDataDir(filling: (backend: Backend) => void): Promise<string> {

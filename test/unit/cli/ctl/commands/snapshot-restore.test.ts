@@ -13,10 +13,10 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { BboltReader } from "#etcd/bbolt/reader.ts";
-import { decodeSnapFile } from "#etcd/snap/snap-file.ts";
+import { BboltReader } from "#etcd-core/bbolt/reader.ts";
+import { decodeSnapFile } from "#etcd-core/snap/snap-file.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { buildBboltFile, fill } from "#test/unit/etcd/storage/support/files.ts";
+import { buildBboltFile, fill } from "#test/unit/etcd-core/storage/support/files.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-restore-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));

@@ -8,7 +8,7 @@ import { runHere } from "#test/unit/cli/support/run-here.ts";
 const all = mkdtempSync(join(tmpdir(), "quorate-status-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
 
-const golden = join(import.meta.dirname, "../../../etcd/bbolt/golden/etcd-3.5.16.db");
+const golden = join(import.meta.dirname, "../../../etcd-core/bbolt/golden/etcd-3.5.16.db");
 const status = async (...args: readonly string[]): ReturnType<typeof runHere> =>
   runHere(["ctl", "snapshot", "status", ...args]);
 

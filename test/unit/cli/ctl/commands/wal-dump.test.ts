@@ -17,7 +17,7 @@ function dataDir(change: (bytes: Buffer) => Buffer = (bytes) => bytes): {
   mkdirSync(join(dir, "member/wal"), { recursive: true });
   writeFileSync(
     path,
-    change(readFileSync(join(import.meta.dirname, "../../../etcd/wal/golden/etcd-3.5.16.wal"))),
+    change(readFileSync(join(import.meta.dirname, "../../../etcd-core/wal/golden/etcd-3.5.16.wal"))),
   );
   return { dir, path };
 }

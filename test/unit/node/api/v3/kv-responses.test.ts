@@ -2,12 +2,12 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import type { KeySpace } from "#etcd/state/mvcc/key-space.ts";
+import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
 import { encodeDeletionInSteps, encodeRangeInSteps, encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
-import * as arbitrary from "#test/unit/etcd/state/mvcc/support/arbitrary.ts";
-import { KeySpacePair } from "#test/unit/etcd/state/mvcc/support/key-space-pair.ts";
+import * as arbitrary from "#test/unit/etcd-core/state/mvcc/support/arbitrary.ts";
+import { KeySpacePair } from "#test/unit/etcd-core/state/mvcc/support/key-space-pair.ts";
 import {
   buildCompare,
   buildDelete,
@@ -16,7 +16,7 @@ import {
   buildTxn,
   putOp,
   rangeOp,
-} from "#test/unit/etcd/state/mvcc/support/requests.ts";
+} from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { encodeMessage } from "#wire/proto/codec.ts";
 import {
   Compare_CompareResult,

@@ -1,7 +1,7 @@
 /** Only a few whole-database reads run at a time and the others wait, because a backend allows at most eight views. */
 import { expect, type Mock, test, vi } from "vitest";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
-import type { BackendView } from "#etcd/storage/backend.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
+import type { BackendView } from "#etcd-core/storage/backend.ts";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
 import type { DatabaseReads } from "#node/member/maintenance/database-reads.ts";

@@ -1,6 +1,6 @@
 /** The stored form of users and roles, and the handling of failed proposals. */
 import { expect, test } from "vitest";
-import { V2Error } from "#etcd/state/v2store/v2-error.ts";
+import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { ApiError } from "#node/replica/api-error.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
 import { openPasswords } from "#test/unit/node/api/support/passwords.ts";

@@ -1,13 +1,13 @@
 /** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import type { Member } from "#etcd/members/member.ts";
-import type { AuthTokens } from "#etcd/state/auth/auth-tokens.ts";
-import { hashPassword } from "#etcd/state/auth/bcrypt.ts";
-import { type AuthCaller, NOBODY } from "#etcd/state/auth/caller.ts";
-import { SimpleTokens } from "#etcd/state/auth/simple-tokens.ts";
-import { WatchHub } from "#etcd/state/mvcc/watch-hub.ts";
-import { V3Machine } from "#etcd/state/v3-machine.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
+import { hashPassword } from "#etcd-core/state/auth/bcrypt.ts";
+import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
+import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
+import { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
+import { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3Node } from "#node/api/v3/v3-node.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
