@@ -1,11 +1,11 @@
-# `npm run generate:proto` writes src/wire/proto/gen from the .proto files beside it.
+# `npm run generate:proto` writes src/etcd-api/proto/gen from the .proto files beside it.
 version: v2
 clean: true
 inputs:
-  - directory: src/wire/proto
+  - directory: src/etcd-api/proto
 plugins:
   - local: protoc-gen-es
-    out: src/wire/proto/gen
+    out: src/etcd-api/proto/gen
     opt:
       - target=ts
       - import_extension=ts

@@ -1,6 +1,15 @@
 /** The public API: everything that `import … from "quorate"` offers. docs/reference/api.md describes it. */
 import { warnIfStale } from "./lib/files/warn-if-stale.ts";
 
+export type * from "#discovery-api/client/client-types.ts";
+export { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
+export type {
+  PurgeCount,
+  StorageUse,
+  TokenDetails,
+  TokenSummary,
+} from "#discovery-api/messages/admin-api.ts";
+export type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 export {
   type Cluster,
   type ClusterMember,
@@ -8,10 +17,6 @@ export {
   startCluster,
 } from "#local-cluster/start-cluster.ts";
 export { type Service, type ServiceOptions, startService } from "#local-cluster/start-service.ts";
-export type * from "./client/client-types.ts";
-export { DiscoveryClient } from "./client/discovery-client.ts";
 export { EnvironmentError, RefusedError } from "./lib/errors.ts";
-export type { PurgeCount, StorageUse, TokenDetails, TokenSummary } from "./wire/discovery/admin-api.ts";
-export type { MemberChange, TokenStatus } from "./wire/discovery/token-status.ts";
 
 warnIfStale();

@@ -2,15 +2,15 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { EnvironmentError } from "#lib/errors.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   Watch,
   type WatchCreateRequestSchema,
   WatchRequestSchema,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 
 const POLL_MS = 10;

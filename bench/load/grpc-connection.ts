@@ -4,8 +4,7 @@
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { EnvironmentError } from "#lib/errors.ts";
-import { HpackDecoder } from "#wire/grpc/http2/hpack-decoder.ts";
+import { HpackDecoder } from "#etcd-api/server/http2/hpack-decoder.ts";
 import {
   FRAME_HEADER_BYTES,
   FrameFlag,
@@ -14,7 +13,8 @@ import {
   PREFACE,
   Setting,
   WINDOW_MAX,
-} from "#wire/grpc/http2/http2.ts";
+} from "#etcd-api/server/http2/http2.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 
 /** The bytes received before a WINDOW_UPDATE is sent. */
 const REPLENISH_BYTES = 2 ** 29;

@@ -3,10 +3,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { computeQuantile } from "../rounds.ts";
 import { runAtRate } from "./at-rate.ts";
 import { createTimedValue, EventDelays } from "./event-delays.ts";

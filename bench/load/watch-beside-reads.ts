@@ -4,10 +4,10 @@
  */
 
 import { request } from "node:http";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { KV, PutRequestSchema, RangeRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { KV, PutRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { computeQuantile } from "../rounds.ts";
 import { runAtRate } from "./at-rate.ts";
 import { createTimedValue, EventDelays } from "./event-delays.ts";

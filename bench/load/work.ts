@@ -1,8 +1,7 @@
 /** The workloads of the v3 load generator. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { EnvironmentError } from "#lib/errors.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   CompactionRequestSchema,
   Compare_CompareResult,
@@ -16,8 +15,9 @@ import {
   RangeRequestSchema,
   TxnRequestSchema,
   WatchRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { computeQuantile } from "../rounds.ts";
 import { callOnce, GrpcConnection, type LoadStream } from "./grpc-connection.ts";
 

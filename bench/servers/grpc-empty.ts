@@ -1,9 +1,9 @@
 /** Serves `/bench.Empty/Call` with an empty response. Usage: `node grpc-empty.ts quorate|grpc-js PORT`. */
 import { createServer } from "node:net";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
+import { GrpcServer } from "#etcd-api/server/server.ts";
+import { unary } from "#etcd-api/server/service.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { GrpcServer } from "#wire/grpc/server.ts";
-import { unary } from "#wire/grpc/service.ts";
 
 const EMPTY = Buffer.alloc(0);
 const SERVICE = "bench.Empty";

@@ -6,12 +6,12 @@
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { must } from "#lib/assert.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { withBothStores } from "../both-stores.ts";
 import { runInParallel } from "../keep-alive-client.ts";
 import { GrpcConnection } from "../load/grpc-connection.ts";

@@ -4,12 +4,12 @@
  */
 
 import type { Logger } from "pino";
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { Protection } from "#discovery-api/signed/protection.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd-core/members/founding.ts";
 import type { Problem } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import type { Protection } from "#wire/signed/protection.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
 import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";

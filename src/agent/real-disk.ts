@@ -14,6 +14,7 @@ import {
 import { access, mkdir, mkdtemp, rename, rmdir } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
@@ -31,7 +32,6 @@ import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import { raceWithAbort } from "./abort.ts";
 import { deriveBackupKeys } from "./backup/backup-format.ts";
 import type { BackupStoreAccess } from "./backup/backup-store.ts";

@@ -4,21 +4,21 @@ import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
 import type { Logger } from "pino";
-import { checkMemberName } from "#client/registration/rules.ts";
-import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
-import { VERSION } from "#lib/version.ts";
-import { probeConnection } from "#wire/client/probe-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { checkMemberName } from "#discovery-api/client/registration/rules.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import {
   PROTECTION_LEVELS,
   type Protection,
   type ProtectionLevel,
   type Side,
-} from "#wire/signed/protection.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+} from "#discovery-api/signed/protection.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { VERSION } from "#lib/version.ts";
+import { probeConnection } from "#net/client/probe-connection.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 import { createAbortableClock } from "./abort.ts";
 import { AgentPort } from "./api/agent-port.ts";
 import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "./machine.ts";

@@ -4,11 +4,11 @@
  */
 
 import { setMaxListeners } from "node:events";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { raceWithAbort, withScope } from "./abort.ts";
 import type { AgentContext, Upkeep } from "./agent-context.ts";
 import { LocalMachine } from "./local-machine.ts";

@@ -2,16 +2,16 @@
 
 import { hash } from "node:crypto";
 import type { Logger } from "pino";
+import { formatDelegationRecords } from "#discovery-api/messages/about.ts";
+import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MemoryGuard } from "#lib/limits/memory-guard.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { VERSION } from "#lib/version.ts";
-import { formatDelegationRecords } from "#wire/discovery/about.ts";
-import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
+import { openServerTls } from "#net/pki/server-tls.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
 import { Access } from "./access/access.ts";
 import { ClientAddresses } from "./access/client-address.ts";
 import { OpenPolls, RateLimit } from "./access/client-limits.ts";
@@ -75,7 +75,7 @@ export async function startServing(
   try {
     const fileTls =
       options.tls &&
-      (await openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "wire/pki" })));
+      (await openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "net/pki" })));
     restoreKeys(options, logger);
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);

@@ -1,10 +1,10 @@
 /** Rewords the service's log for a terminal, and turns its ready line into a banner. */
 
+import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { formatFieldValue, type Phrase, quoteIfNeeded, type Wording } from "#lib/log/pretty-line.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { describeRoles } from "#wire/discovery/describe-roles.ts";
 import type { SignInLink } from "./access/sign-in-link.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
 import { buildFirstCommand } from "./first-command.ts";

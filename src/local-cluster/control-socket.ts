@@ -7,7 +7,7 @@ import { dirname, relative, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { EnvironmentError, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { connectToSocketFile, isSocketPathTooLong, shortenSocketPath } from "#lib/files/socket-file.ts";
-import { listen } from "#wire/server/listen.ts";
+import { listen } from "#net/server/listen.ts";
 import { ClusterFolder } from "./folder.ts";
 import { TIMEOUT_MS } from "./local-supervisor.ts";
 

@@ -21,6 +21,7 @@ import {
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTarget, formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
@@ -33,7 +34,6 @@ import {
   toProblem,
 } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { CertificateAccess } from "./certificate-access.ts";
 import type { ClusterFolder } from "./folder.ts";
 import { hideSettings } from "./inherited-variables.ts";

@@ -1,5 +1,5 @@
 /** How `LocalCluster` gets its token and reaches its members, which differs between open and signed tokens. */
-import { DiscoveryClient } from "#client/discovery-client.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { buildTokenOptions, formatServiceUrl, type Plan } from "./plan.ts";
 import { type Observe, probeMember, probeRead } from "./probe.ts";
 import type { ProcessState } from "./process-state.ts";

@@ -4,9 +4,9 @@
  */
 import { once } from "node:events";
 import { connect, type NetConnectOpts } from "node:net";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { type HttpResponse, type MemberRequest, requestMember } from "#wire/client/http-client.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import { type HttpResponse, type MemberRequest, requestMember } from "#net/client/http-client.ts";
 import type { ProcessState } from "./process-state.ts";
 
 const TIMEOUT_MS = 1000;

@@ -1,7 +1,7 @@
 /** Describes the state of the cluster: a table with one row per process, and a verdict. Pure. */
 
+import { judgeMember } from "#discovery-api/health/member-health.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { judgeMember } from "#wire/health/member-health.ts";
 import { getFounders, type Plan } from "./plan.ts";
 import { isServing, type ProcessState, type ProcessStatus } from "./process-state.ts";
 

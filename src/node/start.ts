@@ -4,6 +4,9 @@
  */
 import { Registry } from "@prometheus-io/client";
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { createFallback } from "#etcd-api/server/bridge.ts";
+import { GrpcServer } from "#etcd-api/server/server.ts";
 import { getVersionRange } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
@@ -13,13 +16,10 @@ import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
-import { createFallback } from "#wire/grpc/bridge.ts";
-import { GrpcServer } from "#wire/grpc/server.ts";
-import { restrictToDomain } from "#wire/pki/client-tls.ts";
-import type { ClientTls, TlsSide } from "#wire/pki/tls.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { Listener } from "#wire/server/listener.ts";
+import type { ConnectTls } from "#net/client/dial.ts";
+import { restrictToDomain } from "#net/pki/client-tls.ts";
+import type { ClientTls, TlsSide } from "#net/pki/tls.ts";
+import type { Listener } from "#net/server/listener.ts";
 import { LazyUi } from "./api/ui/lazy-ui.ts";
 import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, type V3Api } from "./api/v3/api.ts";

@@ -2,7 +2,7 @@
  * Encodes membership changes as etcd 3.4 and 3.5 do (raftpb.ConfChange and ConfChangeV2). gogo's proto2 encoding always
  * writes numbers, even 0, but omits an empty context. Pure.
  */
-import { Reader, Writer } from "#wire/proto/wire.ts";
+import { Reader, Writer } from "#etcd-api/proto/wire.ts";
 import {
   type ConfChange,
   type ConfChangeSingle,

@@ -4,8 +4,9 @@
  * Field names and numbers follow etcd's `raftpb/raft.proto`, so they map directly to the wire format. A message always
  * has every field, with zero for absent ones. Having a single object shape keeps the hot path fast.
  */
+
+import { getVarintSize } from "#etcd-api/proto/wire.ts";
 import { assert } from "#lib/assert.ts";
-import { getVarintSize } from "#wire/proto/wire.ts";
 import type { ConfState } from "./conf.ts";
 
 /** A member's id: an unsigned 64-bit number. */

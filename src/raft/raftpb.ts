@@ -4,8 +4,9 @@
  * gogo's proto2 encoding always writes numbers, even 0, but omits empty bytes. Absent fields read as 0. Decoders reject
  * terms and indexes beyond 2^53, and return views of their input, not copies. Source: etcd `raft/raftpb/raft.proto`.
  */
+
+import { getVarintSize, getVarintSize64, Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { assert } from "#lib/assert.ts";
-import { getVarintSize, getVarintSize64, Reader, Writer } from "#wire/proto/wire.ts";
 import { type ConfState, EMPTY_CONF_STATE } from "./conf.ts";
 import {
   type Entry,

@@ -2,9 +2,9 @@
  * A keyspace on a single member, without failover. The failover's probes would fail in a test that moves the clock or
  * blocks its process.
  */
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { Keyspace } from "#wire/etcd/keyspace.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
+import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
+import type { Keyspace } from "#etcd-api/client/keyspace.ts";
+import { MemberConnection } from "#etcd-api/client/member-connection.ts";
 
 const TIMEOUT_MS = 24 * 3_600_000;
 

@@ -7,8 +7,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { RETRY_MS, type Timers } from "#discovery/registry/etcd/timers.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import type { Keyspace } from "#etcd-api/client/keyspace.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 export const ENDPOINT = process.env["TEST_STORE_ENDPOINT"] ?? "";
 

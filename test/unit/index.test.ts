@@ -31,7 +31,7 @@ test("the API's reference names every method, option and result field", () => {
 });
 
 test("each error code in the API's reference is thrown with the class that it names", () => {
-  const sources = globSync("src/{client,local-cluster,wire/client,lib}/**/*.ts", { cwd: ROOT })
+  const sources = globSync("src/{client,local-cluster,net/client,lib}/**/*.ts", { cwd: ROOT })
     .map(read)
     .join("");
   const rows = [...REFERENCE.matchAll(/^\| `(\w+Error)` +\|(.+?)\|/gm)].flatMap(([, kind, codes = ""]) =>
@@ -41,7 +41,7 @@ test("each error code in the API's reference is thrown with the class that it na
   // Subclasses pass their code to `super`, and `toServiceError` takes it last.
   // A signed token's rejections come from a table of HTTP statuses.
   const mapped: readonly string[] =
-    read("src/client/signed/signed-token.ts").match(/(?<=^ {2}4\d\d: ")\w+/gm) ?? [];
+    read("src/discovery-api/client/signed/signed-token.ts").match(/(?<=^ {2}4\d\d: ")\w+/gm) ?? [];
   const wrong = rows.filter(
     ({ kind, code }) =>
       !(kind === "RefusedError" && mapped.includes(code)) &&

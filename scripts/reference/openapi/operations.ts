@@ -22,7 +22,7 @@ import {
   IDEMPOTENCY_KEY,
   LIFETIME_HEADER,
   REPLAYED_HEADER,
-} from "#wire/discovery/protocol.ts";
+} from "#discovery-api/messages/protocol.ts";
 import { integer, ref, type Schema, type Table, text, toParameterTable } from "./schemas.ts";
 
 export interface Operation {

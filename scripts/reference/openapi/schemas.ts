@@ -4,9 +4,9 @@ import * as v from "valibot";
 import type { ParameterSchema } from "#discovery/http/parameters.ts";
 import { DISCOVERY_V2_ERRORS } from "#discovery/http/responses.ts";
 import type { V2Node } from "#discovery/http/v2-node.ts";
+import * as responses from "#discovery-api/messages/response-schemas.ts";
+import type { Envelope, SignedState } from "#discovery-api/signed/messages.ts";
 import { defineObject } from "#lib/schema.ts";
-import * as responses from "#wire/discovery/response-schemas.ts";
-import type { Envelope, SignedState } from "#wire/signed/messages.ts";
 
 const { BOOLEAN, INTEGER, TEXT, describe, describeOptional } = responses;
 

@@ -7,13 +7,13 @@ import { type Context, Hono, type MiddlewareHandler } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import type { Logger } from "pino";
 import * as v from "valibot";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Schema } from "#lib/schema.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentApi } from "../rules/agent-api.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import {

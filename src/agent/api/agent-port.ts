@@ -6,6 +6,7 @@
 import { chmodSync, existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Logger } from "pino";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import {
   EnvironmentError,
@@ -18,9 +19,8 @@ import {
 } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { type ShortPath, shortenSocketPath } from "#lib/files/socket-file.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
-import type { Listener } from "#wire/server/listener.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
+import type { Listener } from "#net/server/listener.ts";
 import type { AgentNetwork } from "../machine.ts";
 import type { AgentSettings, MemberSettings } from "../member/settings/agent-settings.ts";
 import type { AgentApi } from "../rules/agent-api.ts";

@@ -1,8 +1,8 @@
 /** Steps 1 and 2 of a recovery, which `quorate status` shares: find the machines, and ask each of them. */
 
-import type { VerifiedState } from "#client/signed/verify-state.ts";
+import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import type { Announcement, Report } from "#discovery-api/signed/messages.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import type { Announcement, Report } from "#wire/signed/messages.ts";
 import type { AgentNetwork } from "../machine.ts";
 import { type InspectionQuery, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses } from "../rules/contact.ts";

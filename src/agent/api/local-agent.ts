@@ -1,7 +1,8 @@
 /** Finds the agent on the machine where an operator's command runs. */
 import { accessSync, constants, statSync } from "node:fs";
-import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
+import { findJoinUrl, findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
+import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import {
   EnvironmentError,
   getErrorCode,
@@ -10,7 +11,6 @@ import {
   RefusedError,
 } from "#lib/errors.ts";
 import { checkLinks, type Owner, pinFileAsUser } from "#lib/files/foreign-files.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import { getSocketPath, type PortRecord, readOwnedPortRecord } from "./port-record.ts";
 
 /** Far more than a CA bundle or a revocation list needs. */

@@ -1,11 +1,11 @@
 /** Finds the members of a join URL's cluster: from this machine's agent, from the token's report, or from the other agents. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { SignedToken } from "#client/signed/signed-token.ts";
+import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
+import type { Protection } from "#discovery-api/signed/protection.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import type { Report } from "#wire/signed/messages.ts";
-import type { Protection } from "#wire/signed/protection.ts";
 import { type Contact, isSecure, listAgentAddresses } from "../rules/contact.ts";
 import { chooseCluster } from "../rules/health/cluster-status.ts";
 import { type ClusterMembers, isServing, type MachineStatus } from "../rules/machine-status.ts";

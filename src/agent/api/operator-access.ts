@@ -1,10 +1,10 @@
 /** Chooses the certificates with which an operator's command calls the agents and the members. */
 
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import type { AgentNetwork } from "../machine.ts";
 import {
   type MemberCredentials,

@@ -2,18 +2,18 @@
 import type { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import type { Logger } from "pino";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { type AllowedNames, createNameCheck } from "#wire/pki/certificate-names.ts";
-import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
-import { openClientTls } from "#wire/pki/client-tls.ts";
-import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { checkNotRevoked, openRevocations } from "#wire/pki/revocation.ts";
-import { DEFAULT_PROTOCOL, type TlsProtocol } from "#wire/pki/secure-context.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
-import type { ClientTls, ServerTls } from "#wire/pki/tls.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
+import { type AllowedNames, createNameCheck } from "#net/pki/certificate-names.ts";
+import { toOpensslCiphers } from "#net/pki/cipher-suites.ts";
+import { openClientTls } from "#net/pki/client-tls.ts";
+import type { KeyPairFiles } from "#net/pki/key-pair.ts";
+import { checkNotRevoked, openRevocations } from "#net/pki/revocation.ts";
+import { DEFAULT_PROTOCOL, type TlsProtocol } from "#net/pki/secure-context.ts";
+import { openServerTls } from "#net/pki/server-tls.ts";
+import type { ClientTls, ServerTls } from "#net/pki/tls.ts";
 import type { MemberSettings } from "../member/settings/agent-settings.ts";
 
 /** The files with which a caller reaches a cluster that has its own peer CA. */

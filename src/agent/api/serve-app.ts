@@ -4,10 +4,10 @@ import { getRequestListener } from "@hono/node-server";
 import type { Logger } from "pino";
 import { FairPool } from "#lib/limits/fair-pool.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
-import type { ListenOptions } from "#wire/server/listen.ts";
-import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
-import { getTcpSocket } from "#wire/server/tls-handshake.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
+import type { ListenOptions } from "#net/server/listen.ts";
+import { Listener, type ListenerLimits } from "#net/server/listener.ts";
+import { getTcpSocket } from "#net/server/tls-handshake.ts";
 import type { AgentApp } from "./agent-app.ts";
 
 /** At this limit, each new connection evicts an existing one. Every listener counts its connections separately. */

@@ -4,7 +4,7 @@
  */
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import type { TLSSocket } from "node:tls";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 
 /**
  * `DIGEST.MAC` in hex. The header includes the body's digest, so that the receiver can check the signature before it

@@ -7,7 +7,7 @@ import { formatProblem, isExpectedError, toProblem } from "#lib/errors.ts";
 import { type HostPort, joinHostPort } from "#lib/host-port.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import type { Listener } from "#wire/server/listener.ts";
+import type { Listener } from "#net/server/listener.ts";
 import { assessServing, type Readiness } from "../rules/health/readiness.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import { formatMetrics, METRICS_CONTENT_TYPE } from "./metrics.ts";

@@ -1,7 +1,7 @@
 /** The names and contents of backups. */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { abbreviateToken } from "#wire/signed/messages.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { BackupInfo } from "../rules/backups/backup-info.ts";
 import type { BackupOrigin } from "../rules/recovery/recovery-request.ts";
 import type { Chunks } from "./destination.ts";

@@ -2,10 +2,10 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { holdLease } from "#wire/etcd/hold-lease.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { toNumericId } from "#wire/proto/member-id.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { holdLease } from "#etcd-api/client/hold-lease.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext, BackupWorker } from "../agent-context.ts";
 import { getAgentFolder } from "../member/data/data-location.ts";

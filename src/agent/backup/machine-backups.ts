@@ -1,7 +1,7 @@
 /** Runs a machine's backup schedule and its chains while its member runs, and keeps the backup status in the agent's state. */
 
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
 import { withScope } from "../abort.ts";
 import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../agent-context.ts";
 import type { BackupSettings } from "../member/settings/agent-settings.ts";

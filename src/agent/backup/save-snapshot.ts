@@ -2,15 +2,15 @@
 
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { KV, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { isRemote } from "#lib/flags/backup-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { KV, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
 import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";
 import { BackupError } from "../rules/backups/backup-status.ts";

@@ -1,14 +1,18 @@
 /** The credentials for the member API, and the rules for where they may be sent. */
 
+import {
+  type ConnectionOptions,
+  MemberConnection,
+  WrongMemberError,
+} from "#etcd-api/client/member-connection.ts";
+import { toNumericId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, type Flag, type FlagValues, text } from "#lib/flags/flags.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
-import { type ConnectionOptions, MemberConnection, WrongMemberError } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { toNumericId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import { isSecure } from "../rules/contact.ts";
 import type { MemberIds } from "../rules/machine-status.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";

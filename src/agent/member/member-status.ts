@@ -2,18 +2,18 @@
 
 import { statSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { readMetadata } from "#etcd-core/wal/contents.ts";
 import { listSegments } from "#etcd-core/wal/log-reader.ts";
 import { EnvironmentError, type Problem, toProblem } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
+import { formatHostHeader, parseDialTarget } from "#net/client/dial-target.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
+import type { KeyPairFiles } from "#net/pki/key-pair.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
-import { formatHostHeader, parseDialTarget } from "#wire/client/dial-target.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { Metadata } from "#wire/proto/metadata.ts";
 import { type ClusterMembers, hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { parseMemberMetrics } from "../rules/membership/peer-traffic.ts";
 import { findFirstExpiry, findInvalidCertificate } from "./own-connector.ts";

@@ -5,11 +5,11 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
 import { EnvironmentError, type Problem, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
+import { findCertificateFaults } from "#net/pki/certificate-faults.ts";
 import type { MemberIds, MemberStatus } from "../rules/machine-status.ts";
 import { explainAccessFailure } from "../rules/membership/explain-access-failure.ts";
 import { classifyClientFailure, openClusterAccess, openMember } from "./cluster-access.ts";

@@ -4,12 +4,12 @@ import { networkInterfaces } from "node:os";
 import { type EnvironmentError, getErrorCode, isExpectedError, type RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import type { MemberRequestOptions } from "#wire/client/http-client.ts";
-import { ConnectionPool } from "#wire/client/http-request.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
+import type { MemberRequestOptions } from "#net/client/http-client.ts";
+import { ConnectionPool } from "#net/client/http-request.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import type { KeyPairFiles } from "#net/pki/key-pair.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import { isSecure } from "../rules/contact.ts";
 
 /** A connection is kept for this long, because a TLS handshake costs more than the request. */

@@ -1,15 +1,15 @@
 /** The requests that a joining machine sends to individual members. None of them carries a password. */
 
 import { once } from "node:events";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { formatId, toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
+import { dial } from "#net/client/dial.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
+import { probeConnection } from "#net/client/probe-connection.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
-import { dial } from "#wire/client/dial.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { probeConnection } from "#wire/client/probe-connection.ts";
-import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { createAbortableClock } from "../abort.ts";
 import type { AskAgent } from "../machine.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";

@@ -1,13 +1,13 @@
 /** Reads a cluster's current members through one member. It writes nothing, and needs no permission on any key. */
 
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import type { ReportedAlarm, ReportedMember } from "#discovery-api/signed/messages.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { ANY_KEY, type MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { ReportedAlarm, ReportedMember } from "#wire/signed/messages.ts";
 
 const TIMEOUT_MS = 5000;
 /** Further alarms are dropped, because removed members can leave any number of them behind. */

@@ -4,13 +4,13 @@
  * checks the permission afterwards. Source: etcd `server/etcdserver/v3_server.go`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import { UnprocessedError } from "#etcd-api/client/grpc-client-stream.ts";
+import { ANY_KEY } from "#etcd-api/client/member-connection.ts";
+import { Cluster, KV } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { GrpcClient } from "#wire/client/grpc-client.ts";
-import { UnprocessedError } from "#wire/client/grpc-client-stream.ts";
-import type { MemberRequestOptions } from "#wire/client/http-client.ts";
-import { ANY_KEY } from "#wire/etcd/member-connection.ts";
-import { Cluster, KV } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { MemberRequestOptions } from "#net/client/http-client.ts";
 import { hasLeader, type MemberStatus } from "../rules/machine-status.ts";
 import { openClientPort } from "./member-status.ts";
 import type { OwnPort } from "./own-port.ts";

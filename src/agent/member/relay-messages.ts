@@ -4,15 +4,15 @@
  * them unchanged. Raft tolerates messages that are late, lost or out of order, so a relay can end at any moment.
  */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { must } from "#lib/assert.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
+import { requestMember } from "#net/client/http-client.ts";
+import { ConnectionPool, finishRequest, limitSilence, startRequest } from "#net/client/http-request.ts";
 import { MessageFrameReader } from "#node/peer/streams/message-stream.ts";
 import { decodeBounded, isLinkHeartbeat } from "#node/peer/streams/stream-codec.ts";
 import { MessageType } from "#raft/message.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { requestMember } from "#wire/client/http-client.ts";
-import { ConnectionPool, finishRequest, limitSilence, startRequest } from "#wire/client/http-request.ts";
-import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterAccess } from "./cluster-access.ts";
 
 /** etcd's `rafthttp.ConnReadTimeout`. An idle stream carries three heartbeats in this time. */

@@ -5,9 +5,9 @@ import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { resolveWithSystem, systemResolver } from "#lib/resolver.ts";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
 import { findSrvMembers } from "#node/bootstrap/srv-members.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 
 /** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */
 export async function resolveSrvSettings(

@@ -2,8 +2,8 @@
  * Both sides of the call-back check, which finds out whether the other machines can reach a newcomer or its learner.
  */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withScope } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { AgentNetwork, Machine } from "../machine.ts";

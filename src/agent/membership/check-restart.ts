@@ -1,8 +1,8 @@
 /** Asks the peers whether this machine's member may start with the data on its disk. */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { assert } from "#lib/assert.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection, withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";

@@ -3,8 +3,8 @@
  * repeated. Pure: the simulator runs this class with its own cluster and clock.
  */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
 import {
   decideLeave,

@@ -3,11 +3,11 @@
  * member.
  */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { Auth, Cluster } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId, toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { Auth, Cluster } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import type { ClusterLocation, OpenCluster } from "../machine.ts";
 import type { ClusterAccess } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";

@@ -8,14 +8,10 @@ import {
   buildInitialCluster,
   formatMemberValue,
   type InitialCluster,
-} from "#client/registration/initial-cluster.ts";
-import type { Registrant } from "#client/registration/rules.ts";
-import { foundCluster } from "#etcd-core/members/founding.ts";
-import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
-import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
-import { checkFounderProtection } from "#wire/signed/check-protection.ts";
-import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
+} from "#discovery-api/client/registration/initial-cluster.ts";
+import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import { checkFounderProtection } from "#discovery-api/signed/check-protection.ts";
+import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Descriptor,
@@ -23,9 +19,13 @@ import {
   REPLACED_MAX,
   type Report,
   type SignedRegistration,
-} from "#wire/signed/messages.ts";
-import { isSameProtection, type Protection } from "#wire/signed/protection.ts";
-import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
+} from "#discovery-api/signed/messages.ts";
+import { isSameProtection, type Protection } from "#discovery-api/signed/protection.ts";
+import { isSameFounder, reachesMajority, supersedes } from "#discovery-api/signed/supersedes.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
+import { EnvironmentError, getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
+import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import type { NonceMark } from "../rules/agent-state.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import { listMemberPeerUrls, sharesUrl } from "../rules/members.ts";

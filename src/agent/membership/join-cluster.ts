@@ -1,7 +1,7 @@
 /** Gets this machine added to a running cluster, to fill a vacancy or to replace a dead member. */
 
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Clock, Machine, MemberNetwork, OpenCluster } from "../machine.ts";

@@ -1,17 +1,17 @@
 /** The one verified connection that carries a survey, the lock and a member change. No call is retried. */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { EtcdClient } from "#etcd-api/client/etcd-client.ts";
+import { createUnavailableError, EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
+import type { TxnOperation } from "#etcd-api/client/keyspace.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { Cluster, Lease, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId, toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import type { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { TxnOperation } from "#wire/etcd/keyspace.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { Cluster, Lease, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId, toNumericId, withHexId } from "#wire/proto/member-id.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { classifyClientFailure } from "../member/cluster-access.ts";
 import { toMember } from "../member/read-cluster.ts";
 import { listVoters } from "../rules/members.ts";

@@ -1,10 +1,10 @@
 /** The checks that a machine runs before it changes the members of a running cluster, or becomes its proxy. */
 
+import { checkProtection, type MemberProtection } from "#discovery-api/signed/check-protection.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { SIDES } from "#discovery-api/signed/protection.ts";
 import { catchRejection, hasCode, type Problem, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { checkProtection, type MemberProtection } from "#wire/signed/check-protection.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { SIDES } from "#wire/signed/protection.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
 import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";

@@ -1,6 +1,6 @@
 /** Connects `Founding` to a machine. */
-import { checkMemberName } from "#client/registration/rules.ts";
-import { isSameFounder } from "#wire/signed/supersedes.ts";
+import { checkMemberName } from "#discovery-api/client/registration/rules.ts";
+import { isSameFounder } from "#discovery-api/signed/supersedes.ts";
 import { raceWithAbort } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Contact } from "../rules/contact.ts";

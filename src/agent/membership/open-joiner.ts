@@ -6,22 +6,26 @@ import {
   buildInitialCluster,
   formatMemberValue,
   type InitialCluster,
-} from "#client/registration/initial-cluster.ts";
+} from "#discovery-api/client/registration/initial-cluster.ts";
 import {
   ADOPT_ADVICE,
   ClusterFullError,
   checkMemberName,
   type Registrant,
-} from "#client/registration/rules.ts";
-import { bootstrapWithToken, pause, type RegistrationMark } from "#client/registration/token-protocol.ts";
-import { TokenClient } from "#client/token-client.ts";
+} from "#discovery-api/client/registration/rules.ts";
+import {
+  bootstrapWithToken,
+  pause,
+  type RegistrationMark,
+} from "#discovery-api/client/registration/token-protocol.ts";
+import { TokenClient } from "#discovery-api/client/token-client.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { openClusterAccess, readEtcdctlCredentials } from "../member/cluster-access.ts";
 import { hasProxyData, mayHaveVoted } from "../member/data/read-data.ts";
 import { PeerProbe } from "../member/peer-probe.ts";

@@ -1,16 +1,16 @@
 /** Runs a Departure for a command: with the operator's credentials, within a time limit, and with a report at the end. */
 
-import { resizeToken } from "#client/signed/manage-token.ts";
+import { resizeToken } from "#discovery-api/client/signed/manage-token.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { Cluster, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { toNumericId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { requestMember } from "#wire/client/http-client.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
-import { toNumericId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { requestMember } from "#net/client/http-client.ts";
 import { withConnection } from "../abort.ts";
 import { type ClusterSearch, type LocatedCluster, locateCluster } from "../api/locate-cluster.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";

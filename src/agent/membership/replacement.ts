@@ -3,11 +3,11 @@
  * recovery. Pure: the simulator runs this class with its own cluster and clock.
  */
 
-import type { Registrant } from "#client/registration/rules.ts";
+import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, listVoters, sharesUrl } from "../rules/members.ts";
 import {
   decideJoin,

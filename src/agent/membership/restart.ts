@@ -1,7 +1,7 @@
 /** Collects the evidence for `decideRestart`. Pure: the simulator runs this class with its own cluster and clock. */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { hasMoved } from "../rules/members.ts";
 import {
   decideRestart,

@@ -4,12 +4,12 @@
  * responses.
  */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { Cluster, KV } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { Cluster, KV } from "#wire/proto/gen/rpc_pb.ts";
-import { toNumericId, withHexId } from "#wire/proto/member-id.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 import { withConnection, withScope } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { ClusterLocation } from "../machine.ts";

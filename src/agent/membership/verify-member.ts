@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 import { type ClusterAccess, classifyClientFailure, openMember } from "../member/cluster-access.ts";
 import type { PeerProbe } from "../member/peer-probe.ts";
 import { isLocalUrl } from "../rules/contact.ts";

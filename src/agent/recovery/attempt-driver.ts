@@ -1,9 +1,9 @@
 /** Steps 5 and 6 of a recovery, on the chosen machine: check, freeze, ask again, build, and commit or abort. */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
 import { isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { withScope } from "../abort.ts";
 import { findMachines } from "../api/find-machines.ts";
 import type { LocalMachine } from "../local-machine.ts";

@@ -1,9 +1,9 @@
 /** Formats the plan that the operator reads before an irreversible step: a short table, and a few sentences. Pure. */
 
+import type { Report } from "#discovery-api/signed/messages.ts";
+import { SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import type { Report } from "#wire/signed/messages.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 import { getReach } from "../rules/backups/pieces.ts";
 import {
   describeChange,

@@ -3,11 +3,11 @@
  * machines, shows the plan, hands it to the chosen machine, and watches. It stores nothing. The simulator runs it too.
  */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, hasCode, isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { findMachines, type MachineHints } from "../api/find-machines.ts";
 import { NoAnswerError } from "../rules/agent-api.ts";
 import { getAppliedPieces } from "../rules/backups/restore-target.ts";

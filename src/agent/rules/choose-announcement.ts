@@ -1,8 +1,8 @@
 /** Decides what a machine says about itself at the discovery service. Pure. */
 
+import type { Announcement } from "#discovery-api/signed/messages.ts";
+import { FAILURE_PREFIX } from "#discovery-api/signed/reported-health.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
-import { FAILURE_PREFIX } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "./lineage.ts";
 import { hasLeader, type MachineStatus } from "./machine-status.ts";
 import { listData } from "./machine-survey.ts";

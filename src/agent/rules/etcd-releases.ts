@@ -3,8 +3,8 @@
  * Source: etcd's changelogs.
  */
 
+import type { Protection } from "#discovery-api/signed/protection.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
-import type { Protection } from "#wire/signed/protection.ts";
 import { getEtcdVersion } from "./health/compare-settings.ts";
 import type { MachineStatus } from "./machine-status.ts";
 import { type ProgramVersion, parseMinor, SAFE_PATCH_OF_35 } from "./membership/check-version.ts";

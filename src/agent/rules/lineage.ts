@@ -2,7 +2,7 @@
  * Which cluster and which log are the newer ones. A recovered cluster records the clusters that it has replaced, and
  * agents use that record to fence their members. Pure.
  */
-import { REPLACED_MAX, type Report, type ReportedMember } from "#wire/signed/messages.ts";
+import { REPLACED_MAX, type Report, type ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Contact } from "./contact.ts";
 
 /** Generation N starts at N times this revision, which is above every revision that a client has seen before. */

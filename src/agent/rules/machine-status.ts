@@ -1,15 +1,15 @@
 /** A machine's status, as its agent gives it. `quorate status`, doctor, health reports, liveness and recovery all use it. Pure. */
 
-import type { ErrorCode } from "#lib/error-codes.ts";
-import type { Problem } from "#lib/errors.ts";
-import type { MemberEvidence } from "#wire/health/member-health.ts";
+import type { MemberEvidence } from "#discovery-api/health/member-health.ts";
 import {
   abbreviateToken,
   type Report,
   type ReportedAlarm,
   type ReportedMember,
-} from "#wire/signed/messages.ts";
-import type { Protection } from "#wire/signed/protection.ts";
+} from "#discovery-api/signed/messages.ts";
+import type { Protection } from "#discovery-api/signed/protection.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import type { Problem } from "#lib/errors.ts";
 import type { BackupStatus } from "./backups/backup-status.ts";
 import type { PieceStatus, Reach } from "./backups/pieces.ts";
 import type { Contact } from "./contact.ts";

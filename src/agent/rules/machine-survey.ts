@@ -1,6 +1,6 @@
 /** The answers of all machines at one moment, from which `quorate status` and a recovery draw their conclusions. Pure. */
 
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listAgentAddresses } from "./contact.ts";
 import type { ClusterMembers, DataStatus, MachineStatus } from "./machine-status.ts";
 import { sharesUrl } from "./members.ts";

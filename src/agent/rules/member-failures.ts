@@ -2,15 +2,16 @@
  * Counts a member's failed starts and crashes, finds the line of its output that explains the last one, and chooses the pause
  * before the next. Pure.
  */
+
+import { DISK_FULL } from "#discovery-api/health/check-availability.ts";
+import { RESTART_MACHINE } from "#discovery-api/health/finding.ts";
+import { CRASHES } from "#discovery-api/health/thresholds.ts";
 import type { Problem } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { DISK_FULL } from "#wire/health/check-availability.ts";
-import { RESTART_MACHINE } from "#wire/health/finding.ts";
-import { CRASHES } from "#wire/health/thresholds.ts";
 import type { MemberCrashes, MemberExit, MemberFailure } from "./machine-status.ts";
 import { PATCH_FIRST } from "./membership/check-version.ts";
 

@@ -1,5 +1,5 @@
 /** Compares, selects and names the entries of a member list. Pure. */
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 const NAMES = new Intl.Collator("en", { numeric: true });
 

@@ -2,7 +2,7 @@
  * The decision table that chooses a machine's next step from its disk, its token and its peers' responses. Start
  * reading here. Pure.
  */
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import type { AgentState } from "./agent-state.ts";

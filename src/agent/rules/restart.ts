@@ -3,11 +3,11 @@
  * (docs/internals/upkeep.md). Pure.
  */
 
+import { formatQuotaShare, getQuotaShare } from "#discovery-api/health/check-space.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { formatQuotaShare, getQuotaShare } from "#wire/health/check-space.ts";
 import { type ClusterStatus, findMembership } from "./health/cluster-status.ts";
 import {
   assessServing,

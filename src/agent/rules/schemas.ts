@@ -4,12 +4,12 @@
  */
 
 import * as v from "valibot";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { PROTECTION_LEVELS, type Protection } from "#discovery-api/signed/protection.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import type { Problem } from "#lib/errors.ts";
 import { defineInteger, defineObject, type Schema } from "#lib/schema.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { PROTECTION_LEVELS, type Protection } from "#wire/signed/protection.ts";
 import type {
   BackupRequest,
   CallBackRequest,

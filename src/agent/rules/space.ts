@@ -3,12 +3,12 @@
  * newcomer's quota is large enough (docs/internals/upkeep.md). Pure.
  */
 
+import { getQuotaShare, hasQuotaRoom } from "#discovery-api/health/check-space.ts";
+import { QUOTA_SHARES } from "#discovery-api/health/thresholds.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
-import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isKeepingUp, isServing, type MachineStatus, type MemberStatus } from "./machine-status.ts";
 import { formatMemberLabel } from "./members.ts";
 import { findJoiningLearner } from "./membership/decide-join.ts";

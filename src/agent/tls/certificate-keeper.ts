@@ -1,10 +1,10 @@
 /** Issues a machine's certificates at its start, and again when its addresses or its token's domain change. */
 
 import { isDeepStrictEqual } from "node:util";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import { createAbortableClock } from "../abort.ts";
 import type { AgentSettings, AgentTokenSettings } from "../member/settings/agent-settings.ts";
 import { listLocalAddresses, type StartContext } from "../member/settings/find-address.ts";

@@ -11,10 +11,10 @@ import {
   type KeyObject,
   X509Certificate,
 } from "node:crypto";
-import { type CertificateRequest, issueCertificate, type ValidityPeriod } from "#wire/pki/certificate.ts";
-import type { Issuer } from "#wire/pki/signing.ts";
-import { abbreviateToken } from "#wire/signed/messages.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import { abbreviateToken } from "#discovery-api/signed/messages.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { type CertificateRequest, issueCertificate, type ValidityPeriod } from "#net/pki/certificate.ts";
+import type { Issuer } from "#net/pki/signing.ts";
 
 /** Every machine can derive the CA, so expiry would protect nothing, and a wrong clock could stop the cluster. */
 const FOREVER: ValidityPeriod = { notBefore: new Date(0), notAfter: new Date("9999-12-31T23:59:59Z") };

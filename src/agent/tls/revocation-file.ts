@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { createRevocationList, parseRevokedSerials } from "#wire/pki/revocation-list.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { createRevocationList, parseRevokedSerials } from "#net/pki/revocation-list.ts";
 import { explainDiskError, getAgentFolder } from "../member/data/data-location.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { findTokenKey } from "../token/open-token.ts";

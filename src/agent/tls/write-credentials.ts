@@ -2,15 +2,15 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { lstatSync } from "node:fs";
 import { resolve } from "node:path";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { EnvironmentError, getErrorMessage, isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
 import { checkLinks, readForeignFile } from "#lib/files/foreign-files.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { toLegacyCertificate } from "#lib/node-tls.ts";
-import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
-import { CERTIFICATE_MODE, KEY_MODE, replaceFile } from "#wire/pki/key-files.ts";
-import { createSerial } from "#wire/pki/serial-number.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { APPLICATION_ORGANIZATION } from "#net/pki/certificate-faults.ts";
+import { CERTIFICATE_MODE, KEY_MODE, replaceFile } from "#net/pki/key-files.ts";
+import { createSerial } from "#net/pki/serial-number.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
 import { DerivedAuthority } from "./derived-authority.ts";
 
 const CLIENT_CA = /^CN=quorate client CA /;

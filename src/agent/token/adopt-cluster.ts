@@ -2,17 +2,17 @@
  * Makes a signed token follow a cluster that already runs, and replaces one token with another when the secret changes.
  */
 
-import { deleteSignedToken } from "#client/signed/manage-token.ts";
+import { deleteSignedToken } from "#discovery-api/client/signed/manage-token.ts";
 import {
   buildNextReport,
   countReportedVoters,
   type ReportContent,
   type ReportFacts,
-} from "#client/signed/next-report.ts";
-import { readIfKnown, repeatIfStale } from "#client/signed/signed-token.ts";
+} from "#discovery-api/client/signed/next-report.ts";
+import { readIfKnown, repeatIfStale } from "#discovery-api/client/signed/signed-token.ts";
+import { abbreviateToken, type Report, type SignedTokenSettings } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
-import { abbreviateToken, type Report, type SignedTokenSettings } from "#wire/signed/messages.ts";
 import { REPORTED_GENERATION_MAX } from "../rules/lineage.ts";
 import type { Reporter } from "./report-cluster.ts";
 

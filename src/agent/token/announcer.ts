@@ -1,8 +1,8 @@
 /** Keeps this machine's announcement at the discovery service up to date. */
 
+import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
+import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
-import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { Clock } from "../machine.ts";
 import type { AnnouncementContent } from "../rules/choose-announcement.ts";
 import { type Contact, toContact } from "../rules/contact.ts";

@@ -1,12 +1,12 @@
 /** Connects an agent's settings to its signed token. */
 
-import { parseProxy, parseTokenUrl } from "#client/http/token-url.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { readSecretFile } from "#client/signed/read-secret-file.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import { parseProxy, parseTokenUrl } from "#discovery-api/client/http/token-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { isExpectedError, RefusedError } from "#lib/errors.ts";
-import { HttpClient } from "#wire/client/outside-client.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import { HttpClient } from "#net/client/outside-client.ts";
 import { withScope } from "../abort.ts";
 import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";
 

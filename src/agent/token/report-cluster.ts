@@ -4,11 +4,11 @@ import {
   isReportCurrent,
   type ReportContent,
   type ReportFacts,
-} from "#client/signed/next-report.ts";
-import { readIfKnown, repeatIfStale } from "#client/signed/signed-token.ts";
+} from "#discovery-api/client/signed/next-report.ts";
+import { readIfKnown, repeatIfStale } from "#discovery-api/client/signed/signed-token.ts";
+import type { SignedTokenSettings } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import type { SignedTokenSettings } from "#wire/signed/messages.ts";
 import { decideTakeover, type Lineage } from "../rules/lineage.ts";
 import type { ReportMemory } from "./report-memory.ts";
 import type { SignedTokenCalls } from "./token-reader.ts";

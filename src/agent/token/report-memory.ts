@@ -2,12 +2,12 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { chooseTrustedReport } from "#client/signed/next-report.ts";
-import { type Verified, verifyAs } from "#client/signed/verify-state.ts";
+import { chooseTrustedReport } from "#discovery-api/client/signed/next-report.ts";
+import { type Verified, verifyAs } from "#discovery-api/client/signed/verify-state.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { Report } from "#wire/signed/messages.ts";
 
 export interface ReportMemory {
   readonly report: Verified<Report> | undefined;

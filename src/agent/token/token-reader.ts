@@ -1,10 +1,10 @@
 /** The one object through which an agent reads and changes its token. It never goes back to an older report. */
 
-import type { SignedToken } from "#client/signed/signed-token.ts";
-import type { VerifiedState } from "#client/signed/verify-state.ts";
+import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import type { Announcement } from "#discovery-api/signed/messages.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { AgentState } from "../rules/agent-state.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { ReportMemory } from "./report-memory.ts";

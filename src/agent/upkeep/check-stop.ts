@@ -1,6 +1,6 @@
 /** Asks every member's agent whether one more machine may stop. */
 
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { withScope } from "../abort.ts";
 import type { LocalMachine } from "../local-machine.ts";
 import { getOwnCluster } from "../rules/health/cluster-status.ts";

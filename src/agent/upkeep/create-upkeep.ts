@@ -2,13 +2,13 @@
 
 import { setMaxListeners } from "node:events";
 import type { DescMessage, MessageInitShape } from "@bufbuild/protobuf";
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { toNumericId } from "#etcd-api/proto/member-id.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { toNumericId } from "#wire/proto/member-id.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { withConnection } from "../abort.ts";
 import type { Upkeep } from "../agent-context.ts";
 import { keepBackingUp } from "../backup/keep-backing-up.ts";

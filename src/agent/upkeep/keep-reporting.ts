@@ -1,9 +1,9 @@
 /** Keeps a signed token up to date for as long as a member runs. */
 
 import type { Logger } from "pino";
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import { hasSameMembers } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, hasCode, RefusedError } from "#lib/errors.ts";
-import { hasSameMembers } from "#wire/signed/messages.ts";
 import type { HealthWatch } from "../rules/health/health-watch.ts";
 import type { MachineFault } from "../rules/machine-status.ts";
 import { type Reporter, reportCluster } from "../token/report-cluster.ts";

@@ -1,8 +1,8 @@
 /** Checks each member for a report: through its agent, or else at its peer port. */
 
-import type { MemberEvidence } from "#wire/health/member-health.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { toReportedText } from "#wire/signed/parse-message.ts";
+import type { MemberEvidence } from "#discovery-api/health/member-health.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { AskAgent, Clock, MemberNetwork } from "../machine.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";

@@ -4,7 +4,8 @@
  */
 
 import type { Logger } from "pino";
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import { abbreviateToken, type ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import {
   EnvironmentError,
@@ -17,7 +18,6 @@ import {
 } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { abbreviateToken, type ReportedMember } from "#wire/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Clock, ClusterLocation } from "../machine.ts";

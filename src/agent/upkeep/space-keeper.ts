@@ -3,12 +3,17 @@
  * It also gives a newcomer its quota back. docs/internals/upkeep.md explains the design. The simulator runs this class as it is.
  */
 
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import {
+  adviseNearQuota,
+  formatQuotaShare,
+  getQuotaShare,
+  hasQuotaRoom,
+} from "#discovery-api/health/check-space.ts";
+import { QUOTA_SHARES } from "#discovery-api/health/thresholds.ts";
+import type { ReportedAlarm } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { adviseNearQuota, formatQuotaShare, getQuotaShare, hasQuotaRoom } from "#wire/health/check-space.ts";
-import { QUOTA_SHARES } from "#wire/health/thresholds.ts";
-import type { ReportedAlarm } from "#wire/signed/messages.ts";
 import { withConnection } from "../abort.ts";
 import type { AgentContext } from "../agent-context.ts";
 import type { Clock, OpenCluster } from "../machine.ts";

@@ -20,8 +20,12 @@ import { listAgentAddresses } from "#agent/rules/contact.ts";
 import { toClusterStatus } from "#agent/rules/health/cluster-status.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
 import { formatTime, type RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
-import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
+import {
+  findJoinUrl,
+  findPreviousJoinUrl,
+  type JoinUrlFlags,
+} from "#discovery-api/client/signed/find-join-url.ts";
+import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
 import { sourceFlag } from "#lib/flags/backup-flags.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";

@@ -5,13 +5,13 @@
  */
 
 import { constants } from "node:os";
-import { parseTokenUrl } from "#client/http/token-url.ts";
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { checkMemberName, type RegistrationProgress } from "#client/registration/rules.ts";
-import { assertOpenToken } from "#client/signed/join-url.ts";
-import { registerV2 } from "#client/v2/protocol.ts";
-import type { RegistrationRequest } from "#client/v2/registration.ts";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
+import { parseTokenUrl } from "#discovery-api/client/http/token-url.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import { checkMemberName, type RegistrationProgress } from "#discovery-api/client/registration/rules.ts";
+import { assertOpenToken } from "#discovery-api/client/signed/join-url.ts";
+import { registerV2 } from "#discovery-api/client/v2/protocol.ts";
+import type { RegistrationRequest } from "#discovery-api/client/v2/registration.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { choice, duration, formatDuration, list, text, withoutVariable } from "#lib/flags/flags.ts";

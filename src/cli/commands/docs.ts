@@ -5,8 +5,8 @@
 import { posix } from "node:path";
 import { UsageError } from "#lib/errors.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
-import { getDocuments, toPageName } from "#wire/web/documents.ts";
-import { CALLOUT_MARKER, parseOutline } from "#wire/web/outline.ts";
+import { getDocuments, toPageName } from "#net/web/documents.ts";
+import { CALLOUT_MARKER, parseOutline } from "#net/web/outline.ts";
 import { defineCommand, printHelp } from "../support/command.ts";
 
 const HELP = `quorate docs: print a page of the documentation

@@ -8,15 +8,19 @@ import { error, type ReportSection, unchecked } from "#cli/doctor/finding.ts";
 import { requireExpectedError } from "#cli/doctor/node-messages.ts";
 import { countFindings, describeReport, isHealthy } from "#cli/doctor/report.ts";
 import { readSubject } from "#cli/doctor/subject.ts";
-import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
-import { isJoinUrl } from "#client/signed/join-url.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import {
+  findJoinUrl,
+  findPreviousJoinUrl,
+  type JoinUrlFlags,
+} from "#discovery-api/client/signed/find-join-url.ts";
+import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
 import { defineCommand } from "../support/command.ts";
 import { chooseServiceAddress, InstalledService } from "../support/installed-service.ts";
 import { PEER_TLS_FLAGS } from "../support/open-agents.ts";

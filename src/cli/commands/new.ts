@@ -1,13 +1,13 @@
 /** `quorate new`: gets a token and prints its discovery URL, alone on standard output. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { formatJoinUrl, readJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl, readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getErrorMessage, UsageError } from "#lib/errors.ts";
 import { boolean, duration, integer, list, text } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { checkFileAbsent, KEY_MODE, writeNewFile } from "#wire/pki/key-files.ts";
-import { readPkiFile } from "#wire/pki/reloading.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
+import { checkFileAbsent, KEY_MODE, writeNewFile } from "#net/pki/key-files.ts";
+import { readPkiFile } from "#net/pki/reloading.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import {
   createServiceClient,

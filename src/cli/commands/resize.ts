@@ -1,12 +1,12 @@
 /** `quorate resize`: changes the size of a signed token, and removes the surplus members. */
 
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
-import { toPageUrl } from "#client/signed/join-url.ts";
-import { OPEN_TOKEN_SIZE, resizeToken } from "#client/signed/manage-token.ts";
-import { countReportedVoters } from "#client/signed/next-report.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import { OPEN_TOKEN_SIZE, resizeToken } from "#discovery-api/client/signed/manage-token.ts";
+import { countReportedVoters } from "#discovery-api/client/signed/next-report.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
 import { UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Report } from "#wire/signed/messages.ts";
 import { defineCommand, printNote } from "../support/command.ts";
 import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "../support/open-signed-token.ts";
 import { createDeadline, defineRemovalFlags } from "../support/removal-flags.ts";

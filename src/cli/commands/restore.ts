@@ -2,7 +2,7 @@
 import { isAbsolute } from "node:path";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
+import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { destinationFlag, isRemote } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";

@@ -1,14 +1,14 @@
 /** Parses a comparison such as `value("key") = "text"`. Pure. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { encodeRawText } from "#lib/bytes/raw-text.ts";
-import { goQuote, goUnquote } from "#lib/go/quote.ts";
 import {
   type Compare,
   Compare_CompareResult,
   Compare_CompareTarget,
   type CompareSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
+import { goQuote, goUnquote } from "#lib/go/quote.ts";
 import { CtlError, ExitCode } from "./exit.ts";
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|\`[^\`]*\``;

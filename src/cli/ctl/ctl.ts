@@ -1,5 +1,6 @@
 /** `quorate ctl`: finds a command, reads flags and environment variables, and reports failures. */
 
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
 import { type Environment, findFlag, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
@@ -8,7 +9,6 @@ import { goQuote } from "#lib/go/quote.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { CommandEntry, CommandGroup, Commands } from "./command.ts";
 import { ETCDCTL_DIALECT, FlagError, readFlags } from "./command-line/etcdctl-dialect.ts";
 import { CTL_ROOT } from "./commands.ts";

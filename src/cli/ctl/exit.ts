@@ -1,7 +1,8 @@
 /** The error that ends a command, and etcdctl's exit codes, which scripts rely on. */
+
+import { formatGoRpcError } from "#etcd-api/proto/format-go-rpc-error.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Source: etcd `pkg/cobrautl/error.go`. */
 export const ExitCode = {

@@ -1,8 +1,8 @@
 /** Suggests a fix for a failed call. */
 
-import { parseGrpcTarget } from "#wire/client/dial-target.ts";
-import { DISCOVERY_ONLY } from "#wire/discovery/protocol.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { DISCOVERY_ONLY } from "#discovery-api/messages/protocol.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { parseGrpcTarget } from "#net/client/dial-target.ts";
 import type { CtlSession } from "./session.ts";
 
 const NO_RESPONSE = /^context deadline exceeded$|^rpc error: code = (?:DeadlineExceeded|Unavailable) /;

@@ -1,7 +1,7 @@
 /** Fetches the member list, even from a cluster that has lost its quorum. */
 
-import { Cluster, type MemberListResponse } from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { Cluster, type MemberListResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { CtlSession } from "./session.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** Holds a lock or a leadership with a lease, and releases it at the end. */
 
 import { once } from "node:events";
-import { holdLease } from "#wire/etcd/hold-lease.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
+import { holdLease } from "#etcd-api/client/hold-lease.ts";
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { CtlError, ExitCode } from "./exit.ts";
 import { GET } from "./printers/keys.ts";
 import { type CtlSession, NO_TIMEOUT } from "./session.ts";

@@ -1,8 +1,8 @@
 /** Builds a key range from a command's arguments. Source: etcd `client/v3/op.go`. Pure. */
 
+import { getPrefixEnd } from "#etcd-api/proto/key-range.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { rejectArguments } from "./exit.ts";
 
 export interface RequestedKeyRange {

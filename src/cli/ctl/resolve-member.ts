@@ -1,7 +1,8 @@
 /** Finds the member that an argument names, by its ID as in etcdctl, or by its name. */
+
+import type { Member } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import type { Member } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { rejectArguments } from "./exit.ts";
 import { fetchMemberList } from "./fetch-member-list.ts";
 import { parseMemberId } from "./hex-ids.ts";

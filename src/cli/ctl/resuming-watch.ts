@@ -2,17 +2,17 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { create, type Message } from "@bufbuild/protobuf";
-import type { GrpcClient } from "#wire/client/grpc-client.ts";
-import type { GrpcClientStream } from "#wire/client/grpc-client-stream.ts";
-import { canReopen } from "#wire/client/retry-call.ts";
+import type { GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import type { GrpcClientStream } from "#etcd-api/client/grpc-client-stream.ts";
+import { canReopen } from "#etcd-api/client/retry-call.ts";
 import {
   Watch,
   type WatchCreateRequest,
   type WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 
 const RETRY_MS = 250;
 /** Metadata that ends the watch when the member has no leader, so that the watch does not wait on stale data. */

@@ -1,9 +1,9 @@
 /** The context of a command: global flags, output, and clients that connect on demand. */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { GrpcCallOptions, GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import type { ClientOptions } from "./connection/client-options.ts";
 import { ExitCode, failWith } from "./exit.ts";
 import type { CtlInvocation, GlobalValues } from "./global-flags.ts";
@@ -54,7 +54,7 @@ export class CtlSession implements CtlInvocation {
   /** Opens another client, which is closed with the session. @throws CtlError */
   async open(endpoint?: string): Promise<GrpcClient> {
     const options = await this.clientOptions();
-    const { GrpcClient } = await import("#wire/client/grpc-client.ts");
+    const { GrpcClient } = await import("#etcd-api/client/grpc-client.ts");
     const client = new GrpcClient(endpoint === undefined ? options : { ...options, endpoints: [endpoint] });
     this.#clients.push(client);
     await client.logIn({ timeoutMs: this.values.dialTimeout }).catch(failWith(ExitCode.badConnection));

@@ -4,6 +4,8 @@
  * `etcdutl/etcdutl/backup_command.go@v3.5.16` (translateWAL, mustTranslateV2store).
  */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
 import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "#etcd-core/bbolt/writer.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
@@ -14,8 +16,6 @@ import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { type Entry, EntryType, NO_BYTES } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
 
 /** Turns a change of the members or of their attributes into an empty entry. */
 export function translateEntry(entry: Entry): Entry {

@@ -6,7 +6,8 @@
 import { existsSync } from "node:fs";
 import { getSocketPath } from "#agent/api/port-record.ts";
 import { describeData } from "#agent/member/data/read-data.ts";
-import { extractToken } from "#client/http/token-url.ts";
+import { extractToken } from "#discovery-api/client/http/token-url.ts";
+import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { looksLikeJoinUrl } from "#etcd-core/config/agent-only.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
@@ -14,7 +15,6 @@ import { openNonceMark } from "#etcd-core/data-dir/registration-mark.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { getRegistrationMark } from "#node/bootstrap/bootstrap.ts";
 import { usesAddresses, withAddress } from "#node/bootstrap/srv-members.ts";
-import { SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import { assessDisk } from "./assess/disk.ts";
 import { assessFlags } from "./assess/flags.ts";
 import { assessAgreement, assessOldData, assessProxy } from "./assess/founders.ts";

@@ -1,10 +1,10 @@
 /** Examines a discovery service and its zones. */
 
 import type { ServerProbe } from "#cli/support/server-probe.ts";
-import type { ProbeResult } from "#wire/client/probe-connection.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import type { About } from "#wire/discovery/about.ts";
-import { readCertificates } from "#wire/pki/key-pair.ts";
+import type { About } from "#discovery-api/messages/about.ts";
+import type { ProbeResult } from "#net/client/probe-connection.ts";
+import { ZonedUrl } from "#net/client/zoned-url.ts";
+import { readCertificates } from "#net/pki/key-pair.ts";
 import { assessServiceFromOutside } from "./assess/outside.ts";
 import type { EndpointFacts } from "./collect/health.ts";
 import { isService, probeFromOutside } from "./collect/outside.ts";

@@ -1,5 +1,5 @@
 /** Examines the delegation of one zone. The service's console shows the same findings. */
-import type { ServedZone } from "#wire/discovery/about.ts";
+import type { ServedZone } from "#discovery-api/messages/about.ts";
 import { assessDelegation } from "./assess/delegation.ts";
 import { queryDelegation } from "./collect/delegation.ts";
 import type { ReportSection } from "./finding.ts";

@@ -1,10 +1,10 @@
 /** Examines everything that the user named, and puts the report together. */
 
 import { ServerProbe } from "#cli/support/server-probe.ts";
-import { isJoinUrl } from "#client/signed/join-url.ts";
+import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { assessDisk, assessNamedDirectory } from "./assess/disk.ts";
 import { assessRunningCluster } from "./assess/health.ts";
 import { addVerdict } from "./assess/verdict.ts";

@@ -2,9 +2,9 @@
  * The codes of doctor's findings. Scripts rely on them, so they are a type, and a misspelt code does not compile. Pure.
  */
 
+import type { HealthCode } from "#discovery-api/health/finding.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import type { HealthCode } from "#wire/health/finding.ts";
-import type { CertificateFaultCode } from "#wire/pki/certificate-fault-code.ts";
+import type { CertificateFaultCode } from "#net/pki/certificate-fault-code.ts";
 
 /**
  * A finding that comes from a node's error keeps that error's code. A finding about a cluster's health has the same

@@ -1,9 +1,9 @@
 /** The findings and sections of a `quorate doctor` report. Pure. */
 
+import type { Finding as HealthFinding } from "#discovery-api/health/finding.ts";
+import type { Verdict } from "#discovery-api/health/judge-cluster.ts";
 import type { Problem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import type { Finding as HealthFinding } from "#wire/health/finding.ts";
-import type { Verdict } from "#wire/health/judge-cluster.ts";
 import type { FindingCode } from "./finding-code.ts";
 
 export interface Finding {

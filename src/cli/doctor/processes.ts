@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { getAgentLockPath } from "#agent/member/data/data-location.ts";
-import type { ListenAddress } from "#wire/server/listen.ts";
+import type { ListenAddress } from "#net/server/listen.ts";
 
 export interface Process {
   readonly pid: number;

@@ -4,7 +4,7 @@ import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
 import { checkNoArguments, type ParsedFlags, parseFlags } from "#lib/flags/parse.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 
 /** Parses the wrapper's flags, or returns undefined if the member is started directly. @throws UsageError */

@@ -4,7 +4,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
-import { isJoinUrl } from "#client/signed/join-url.ts";
+import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import type { Environment } from "#lib/flags/parse.ts";

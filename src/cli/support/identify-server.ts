@@ -1,7 +1,7 @@
 /** Finds out which server listens at a URL where a member's v3 API was expected, for `ctl` and `doctor`. */
 
-import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
+import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerProbe } from "./server-probe.ts";
 
 export interface OtherServer {

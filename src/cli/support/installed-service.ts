@@ -9,7 +9,7 @@ import { isExposed, readServeOptions, type ServeOptions } from "#discovery/confi
 import { EnvironmentError, getErrorCode, getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readForeignFile } from "#lib/files/foreign-files.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
+import { parseAlternativeNames } from "#net/pki/certificate-names.ts";
 
 /** The paths of deploy/systemd/quorate-discovery.service. systemd creates `dataDir` at the first start. */
 const UNIT = { settings: "/etc/quorate/discovery.env", dataDir: "/var/lib/quorate/discovery" };

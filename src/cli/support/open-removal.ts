@@ -7,7 +7,7 @@ import { explainCertificates, openMemberAccess } from "#agent/api/operator-acces
 import { type MemberCredentials, openOperatorAccess } from "#agent/member/cluster-access.ts";
 import { LeaderCluster, type Removal } from "#agent/membership/remove-members.ts";
 import { isSecure } from "#agent/rules/contact.ts";
-import type { SignedToken } from "#client/signed/signed-token.ts";
+import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { printNote } from "./command.ts";
 

@@ -1,8 +1,16 @@
 /** Turns a command's join URL into a signed token. */
-import { createTokenService, type TokenService, withRateLimitRetry } from "#client/http/token-service.ts";
-import { findJoinUrl, findPreviousJoinUrl, type JoinUrlFlags } from "#client/signed/find-join-url.ts";
-import { readJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import {
+  createTokenService,
+  type TokenService,
+  withRateLimitRetry,
+} from "#discovery-api/client/http/token-service.ts";
+import {
+  findJoinUrl,
+  findPreviousJoinUrl,
+  type JoinUrlFlags,
+} from "#discovery-api/client/signed/find-join-url.ts";
+import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type DiscoveryTlsValues, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { joinUrlFlag, MEMBER_ENV_FILE, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";

@@ -6,7 +6,7 @@ import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import { type PrefixIo, type PrefixRequest, restorePrefix } from "#agent/recovery/restore-prefix.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
-import type { SignedToken } from "#client/signed/signed-token.ts";
+import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";
 import {

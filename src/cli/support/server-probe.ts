@@ -3,13 +3,13 @@
  * HTTP proxy.
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { GrpcClient } from "#wire/client/grpc-client.ts";
-import { type HttpResponse, requestMember } from "#wire/client/http-client.ts";
-import { type ProbeResult, probeConnection } from "#wire/client/probe-connection.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
+import { type HttpResponse, requestMember } from "#net/client/http-client.ts";
+import { type ProbeResult, probeConnection } from "#net/client/probe-connection.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 
 /** A response above this size counts as a failure. */
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;

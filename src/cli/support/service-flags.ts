@@ -1,12 +1,12 @@
 /** The flags, and the client made from them, that the commands for tokens share. */
 
-import type { NewToken } from "#client/client-types.ts";
-import { DiscoveryClient } from "#client/discovery-client.ts";
+import type { NewToken } from "#discovery-api/client/client-types.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { duration, type FlagValues, integer, type MergedGroups, text } from "#lib/flags/flags.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { readPkiFile } from "#wire/pki/reloading.ts";
+import { ZonedUrl } from "#net/client/zoned-url.ts";
+import { readPkiFile } from "#net/pki/reloading.ts";
 import { InstalledService } from "./installed-service.ts";
 
 export const SERVICE_FLAGS = {

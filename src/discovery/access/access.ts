@@ -6,7 +6,7 @@ import { LRUCache } from "lru-cache";
 import { customAlphabet } from "nanoid";
 import type { Logger } from "pino";
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
-import { writePrivateFile } from "#wire/pki/key-files.ts";
+import { writePrivateFile } from "#net/pki/key-files.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";

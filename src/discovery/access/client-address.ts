@@ -4,10 +4,10 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import ipaddr from "ipaddr.js";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { Networks } from "#lib/networks.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 
 /** The most X-Forwarded-For entries examined, counting from the right. */

@@ -2,7 +2,7 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
-import { loadWithReload } from "#wire/pki/reloading.ts";
+import { loadWithReload } from "#net/pki/reloading.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
 import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
 

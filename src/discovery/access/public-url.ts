@@ -2,7 +2,7 @@
  * Determines the base of discovery URLs. etcd hashes the URL's text into its IDs, so members that were started with
  * different spellings reject each other.
  */
-import type { ServerCall } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 
 import type { ClientAddresses, HttpOrigin } from "./client-address.ts";
 

@@ -10,12 +10,12 @@ import { getErrorMessage } from "#lib/errors.ts";
 import { Metrics } from "#lib/metrics.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { matchesHost } from "#wire/pki/certificate-names.ts";
-import { writePrivateFile } from "#wire/pki/key-files.ts";
-import { isSignedBy, parsePemCertificates, parsePemPrivateKey } from "#wire/pki/key-pair.ts";
-import { readPkiFile, unusableFileError } from "#wire/pki/reloading.ts";
-import { checkContext, DEFAULT_PROTOCOL } from "#wire/pki/secure-context.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
+import { matchesHost } from "#net/pki/certificate-names.ts";
+import { writePrivateFile } from "#net/pki/key-files.ts";
+import { isSignedBy, parsePemCertificates, parsePemPrivateKey } from "#net/pki/key-pair.ts";
+import { readPkiFile, unusableFileError } from "#net/pki/reloading.ts";
+import { checkContext, DEFAULT_PROTOCOL } from "#net/pki/secure-context.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
 import { type CertificateOrder, orderCertificate } from "./order-certificate.ts";
 import { computeRenewalTime, computeRetryDelay, type Validity } from "./renewal-times.ts";
 

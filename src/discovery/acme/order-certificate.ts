@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import acme from "acme-client";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { chooseProxy } from "#wire/client/choose-proxy.ts";
-import { HttpClient } from "#wire/client/outside-client.ts";
-import { UnreachableError } from "#wire/client/unreachable-error.ts";
-import { chooseTrust } from "#wire/pki/trust.ts";
+import { chooseProxy } from "#net/client/choose-proxy.ts";
+import { HttpClient } from "#net/client/outside-client.ts";
+import { UnreachableError } from "#net/client/unreachable-error.ts";
+import { chooseTrust } from "#net/pki/trust.ts";
 import { type AccountBinding, HMAC_KEY_SOURCES } from "../config/account-binding.ts";
 
 export interface CertificateOrder {

@@ -3,7 +3,7 @@ import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { type FlagValues, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { EAB_KEY_VARIABLE } from "#lib/flags/secret-flags.ts";
-import { readPkiFile } from "#wire/pki/reloading.ts";
+import { readPkiFile } from "#net/pki/reloading.ts";
 
 export interface AccountBinding {
   readonly kid: string;

@@ -25,7 +25,7 @@ import { decodeZone } from "#lib/ipv6-zone.ts";
 import { LOG_LEVELS } from "#lib/log/log-entry.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { parseNetwork } from "#lib/networks.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
+import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { normalizeDnsName } from "../rules/domain-name.ts";
 import { LIFETIME_MS_MAX } from "../rules/lifetime.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";

@@ -1,7 +1,7 @@
 /** The flags that locate a registry in an etcd cluster. `serve`, `backup` and `registry copy` share them. */
 import { UsageError } from "#lib/errors.ts";
 import { choice, type FlagValues, list, text } from "#lib/flags/flags.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 import { normalizeDnsName } from "../rules/domain-name.ts";
 
 export interface EtcdStoreOptions {

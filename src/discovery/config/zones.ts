@@ -1,6 +1,6 @@
 /** The zones that a service publishes at `/about`, and the CAA records and HSTS header that protect their names. */
 import type { Logger } from "pino";
-import { listAddresslessServers, type ServedZone } from "#wire/discovery/about.ts";
+import { listAddresslessServers, type ServedZone } from "#discovery-api/messages/about.ts";
 import type { RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";

@@ -6,8 +6,8 @@
  */
 
 import ipaddr from "ipaddr.js";
-import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#wire/discovery/protocol.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
 import type { PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
 import { HOST_LABELS_MAX, isHostLabel } from "../rules/domain-name.ts";

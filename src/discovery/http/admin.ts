@@ -1,7 +1,5 @@
 /** The admin API, whose results are JSON and whose errors are plain text. All other paths below `/admin` are the console. */
 import { Hono } from "hono";
-import { boolean, integer, text } from "#lib/flags/flags.ts";
-import { loadLate } from "#lib/load-late.ts";
 import {
   NETWORKS_MAX,
   PAGE_TOKENS_MAX,
@@ -9,7 +7,9 @@ import {
   type StorageUse,
   type TokenDetails,
   type TokenList,
-} from "#wire/discovery/admin-api.ts";
+} from "#discovery-api/messages/admin-api.ts";
+import { boolean, integer, text } from "#lib/flags/flags.ts";
+import { loadLate } from "#lib/load-late.ts";
 import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";

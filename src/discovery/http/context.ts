@@ -3,9 +3,9 @@
 import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
 import { routePath } from "hono/route";
-import type { ServedZone } from "#wire/discovery/about.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
+import type { ServedZone } from "#discovery-api/messages/about.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
+import { negotiateResponseKind } from "#net/web/accept.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import type { SignInLink } from "../access/sign-in-link.ts";
 import type { FrontEnds } from "../registry/front-ends.ts";

@@ -4,10 +4,10 @@
  */
 import { Hono } from "hono";
 import * as v from "valibot";
+import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
+import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
-import type { MemberChange } from "#wire/discovery/token-status.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { Token } from "../rules/cluster.ts";

@@ -1,9 +1,9 @@
 /** The routes for load balancers, Prometheus and `quorate doctor`. */
 import { Hono } from "hono";
+import type { About } from "#discovery-api/messages/about.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
 import { renderMetrics } from "#lib/metrics.ts";
 import { VERSION } from "#lib/version.ts";
-import type { About } from "#wire/discovery/about.ts";
 import { listServedZones } from "../config/zones.ts";
 import { describeForClient } from "../registry/store.ts";
 import type { App, HttpEnv, HttpServices } from "./context.ts";

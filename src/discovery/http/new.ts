@@ -5,8 +5,8 @@
 
 import { Hono } from "hono";
 import * as v from "valibot";
+import { IDEMPOTENCY_HEADER, LIFETIME_HEADER, REPLAYED_HEADER } from "#discovery-api/messages/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { IDEMPOTENCY_HEADER, LIFETIME_HEADER, REPLAYED_HEADER } from "#wire/discovery/protocol.ts";
 import { SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { TokenCluster } from "../rules/cluster.ts";

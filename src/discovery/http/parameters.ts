@@ -8,7 +8,7 @@ import { getErrorMessage, RefusedError } from "#lib/errors.ts";
 import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
-import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#wire/web/parse-form.ts";
+import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#net/web/parse-form.ts";
 import type { HttpContext } from "./context.ts";
 import { decodePath } from "./paths.ts";
 import { V2Rejection } from "./responses.ts";

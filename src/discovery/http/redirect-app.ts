@@ -4,8 +4,8 @@
  */
 
 import { Hono } from "hono";
-import { NO_CHALLENGE } from "#wire/discovery/protocol.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { NO_CHALLENGE } from "#discovery-api/messages/protocol.ts";
+import { negotiateResponseKind } from "#net/web/accept.ts";
 import type { App, HttpEnv } from "./context.ts";
 import { parseUrlPath } from "./paths.ts";
 import { plainTextError, v2Error } from "./responses.ts";

@@ -7,23 +7,23 @@ import type { IncomingMessage, RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { Logger } from "pino";
+import { GrpcServer } from "#etcd-api/server/server.ts";
+import type { Methods } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
 import { joinHostPort, unmapIpv4 } from "#lib/host-port.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { type ClientSlots, PerClientLimit } from "#lib/limits/per-client-limit.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
-import { GrpcServer } from "#wire/grpc/server.ts";
-import type { Methods } from "#wire/grpc/service.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
-import { divideConnectionLimit, warnIfConnectionLimitLow } from "#wire/server/connection-limit.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
+import { divideConnectionLimit, warnIfConnectionLimitLow } from "#net/server/connection-limit.ts";
 import {
   getRejectionStatus,
   type HttpRejection,
   type HttpRejectionReason,
-} from "#wire/server/http-rejection.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
-import { OpenConnections } from "#wire/server/open-connections.ts";
+} from "#net/server/http-rejection.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#net/server/listener.ts";
+import { OpenConnections } from "#net/server/open-connections.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
 import {
   COOKIE_BYTES_MAX,

@@ -1,8 +1,9 @@
 /** Serves `GET /TOKEN?signed` and `POST /TOKEN?signed`. */
+
+import { CHALLENGE_HEADER, isLive, type SignedState } from "#discovery-api/signed/messages.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { CHALLENGE_HEADER, isLive, type SignedState } from "#wire/signed/messages.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";

@@ -2,8 +2,8 @@
 import { Hono } from "hono";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { VERSION } from "#lib/version.ts";
-import { findAsset, readAssets } from "#wire/web/assets.ts";
-import { limitWaiting } from "#wire/web/limit-waiting.ts";
+import { findAsset, readAssets } from "#net/web/assets.ts";
+import { limitWaiting } from "#net/web/limit-waiting.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import { listTokenFlags } from "./browser/start-commands.ts";
 import { formatExactDuration } from "./browser/time-text.ts";

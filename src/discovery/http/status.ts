@@ -1,19 +1,19 @@
 /** A token's status for people and tools: `GET /TOKEN?status` or `Accept: application/vnd.quorate+json`. */
 
-import { plural } from "#lib/plural.ts";
 import type {
   StatusAnnouncement,
   StatusMember,
   StatusSigned,
   TokenStatus,
-} from "#wire/discovery/token-status.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
+} from "#discovery-api/messages/token-status.ts";
+import type { Announcement } from "#discovery-api/signed/messages.ts";
 import {
   findExpiry,
   getMemberCondition,
   listErrors,
   type ReportedVerdict,
-} from "#wire/signed/reported-health.ts";
+} from "#discovery-api/signed/reported-health.ts";
+import { plural } from "#lib/plural.ts";
 import {
   getClusterState,
   getMemberRole,

@@ -1,8 +1,8 @@
 /** A token as the admin API describes it. */
 
+import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
+import { listErrors } from "#discovery-api/signed/reported-health.ts";
 import { plural } from "#lib/plural.ts";
-import type { TokenSummary } from "#wire/discovery/admin-api.ts";
-import { listErrors } from "#wire/signed/reported-health.ts";
 import {
   getClusterState,
   getTokenKind,

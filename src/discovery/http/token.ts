@@ -4,8 +4,8 @@
  */
 import { Hono } from "hono";
 import * as v from "valibot";
-import { LIFETIME_HEADER } from "#wire/discovery/protocol.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { LIFETIME_HEADER } from "#discovery-api/messages/protocol.ts";
+import { negotiateResponseKind } from "#net/web/accept.ts";
 import { isDnsToken, isMemberId, type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { checkNotDnsToken } from "../rules/dns-token.ts";

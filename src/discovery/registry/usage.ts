@@ -3,8 +3,8 @@
  * health.
  */
 
-import { ANNOUNCEMENT_TTL_MS } from "#wire/signed/messages.ts";
-import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
+import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
+import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 import type { Amounts } from "../rules/footprint.ts";
 import { assessTokenHealth } from "../rules/signed/current-members.ts";

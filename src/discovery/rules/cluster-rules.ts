@@ -3,9 +3,9 @@
  * next index and the time. It returns the new cluster or throws a RefusedError. The service then stores the result.
  */
 
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import { assert } from "#lib/assert.ts";
 import { plural } from "#lib/plural.ts";
-import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import {
   getMemberRole,
   hasRegistered,

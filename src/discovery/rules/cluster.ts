@@ -1,6 +1,7 @@
 /** The immutable values that describe a cluster. cluster-rules.ts creates them and the store persists them. Pure. */
+
+import type { SignedState } from "#discovery-api/signed/messages.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
-import type { SignedState } from "#wire/signed/messages.ts";
 
 /**
  * The name of a cluster in the registry. A token grants access to its cluster, so log only its `hashToken`.

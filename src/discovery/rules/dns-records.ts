@@ -3,8 +3,8 @@
  * the case in which they are published. Pure.
  */
 
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { listUnhealthyMembers } from "#wire/signed/reported-health.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { listUnhealthyMembers } from "#discovery-api/signed/reported-health.ts";
 import { isDnsToken, isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";

@@ -1,6 +1,6 @@
 /** The rules for host names and domains, and the forms of DNS labels (see dns-label.ts). Pure. */
-import { MINTED_TOKEN } from "#wire/discovery/protocol.ts";
-import { HASHED_LABEL_PREFIX } from "#wire/signed/messages.ts";
+import { MINTED_TOKEN } from "#discovery-api/messages/protocol.ts";
+import { HASHED_LABEL_PREFIX } from "#discovery-api/signed/messages.ts";
 import type { Token } from "./cluster.ts";
 import { rejectRequest } from "./rejection.ts";
 

@@ -1,7 +1,8 @@
 /** Computes a token's size for the storage limit. See "The storage limit" in docs/internals/registry.md. Pure. */
+
+import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#wire/signed/messages.ts";
 import {
   hasRegistered,
   isPermanent,

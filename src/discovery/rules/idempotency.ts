@@ -4,8 +4,8 @@
  * and old machines would then bootstrap a second cluster.
  */
 import { hash } from "node:crypto";
+import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#discovery-api/messages/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#wire/discovery/protocol.ts";
 import type { TokenCluster } from "./cluster.ts";
 import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
 import { isGuessable } from "./guessable-key.ts";

@@ -1,4 +1,4 @@
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { MemberId, Protocol, Token, TokenMember } from "./cluster.ts";
 import { tokenToV3Name } from "./v3-name.ts";
 

@@ -1,5 +1,5 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
-import type { Envelope, SignedMessage } from "#wire/signed/messages.ts";
+import type { Envelope, SignedMessage } from "#discovery-api/signed/messages.ts";
 import type { ClusterState, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
 
 /** A member of a DNS token: `infra0=http://10.0.1.10:2380`. */

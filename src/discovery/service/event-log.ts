@@ -4,11 +4,11 @@
  */
 
 import type { Logger } from "pino";
+import { hasSameMembers, type Purpose } from "#discovery-api/signed/messages.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { truncate } from "#lib/truncate.ts";
-import { hasSameMembers, type Purpose } from "#wire/signed/messages.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
 import { type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan, RuleOutcome } from "../rules/cluster-rules.ts";

@@ -4,15 +4,15 @@
  */
 
 import type { Logger } from "pino";
-import { EnvironmentError } from "#lib/errors.ts";
-import { ownLane } from "#lib/limits/scheduler.ts";
-import { logBug } from "#lib/log/log-bug.ts";
 import {
   addPurgeCounts,
   type PurgeCount,
   type PurgeResult,
   sumPurgeCounts,
-} from "#wire/discovery/admin-api.ts";
+} from "#discovery-api/messages/admin-api.ts";
+import { EnvironmentError } from "#lib/errors.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { logBug } from "#lib/log/log-bug.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import { isPermanent, type TokenCluster, type Tombstone } from "../rules/cluster.ts";

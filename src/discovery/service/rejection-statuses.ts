@@ -1,6 +1,7 @@
 /** The status of each rejection in both protocols: the name of a v2 error (http/responses.ts), and a gRPC code. Pure. */
+
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 import type { ErrorCode, RejectionCode } from "#lib/error-codes.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
 
 const STATUSES = {
   size_out_of_range: ["invalidField", Code.invalidArgument],

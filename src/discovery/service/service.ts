@@ -5,10 +5,10 @@
 
 import { customAlphabet } from "nanoid";
 import type { Logger } from "pino";
+import { deriveTokenFromKey } from "#discovery-api/signed/verify-message.ts";
 import { must } from "#lib/assert.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { deriveTokenFromKey } from "#wire/signed/verify-message.ts";
 import type { Decide, Updated } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
 import type { HealthCounts } from "../registry/usage.ts";

@@ -4,12 +4,12 @@
  */
 import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
+import type { NetworkUse, StorageUse } from "#discovery-api/messages/admin-api.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { EnvironmentError, formatProblem, type Problem } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { NetworkUse, StorageUse } from "#wire/discovery/admin-api.ts";
 import { PUBLIC_TOKEN_BYTES_MAX } from "../config/limits.ts";
 import { NetworkSums, type Usage } from "../registry/usage.ts";
 import type { TokenCluster } from "../rules/cluster.ts";

@@ -5,11 +5,11 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type ResponseHeader, ResponseHeaderSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { type ResponseHeader, ResponseHeaderSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
 import { isDnsToken, isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { getIdForProtocol } from "../rules/member-id.ts";
 import { v3NameToToken } from "../rules/v3-name.ts";

@@ -2,17 +2,17 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { utf8Decode } from "#lib/bytes/utf8.ts";
-import { type ServerCall, waitUntilReady } from "#wire/grpc/service.ts";
 import {
   type PutRequest,
   type PutResponse,
   PutResponseSchema,
   type RangeRequest,
   type RangeResponse,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { type ServerCall, waitUntilReady } from "#etcd-api/server/service.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import { isDnsToken, type MemberId, type Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";

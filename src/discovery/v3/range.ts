@@ -1,7 +1,7 @@
 /** Applies the options of a RangeRequest to a token's keys, of which there are at most a few thousand. Pure. */
 
 import { create } from "@bufbuild/protobuf";
-import { toNumber } from "#wire/proto/codec.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
@@ -9,8 +9,8 @@ import {
   type RangeResponse,
   RangeResponseSchema,
   type ResponseHeader,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { toV3KeyValue, type V3Pair } from "./keys.ts";
 
 /**

@@ -1,9 +1,9 @@
 /** Maps errors to gRPC statuses. etcd logs a failed Put and keeps retrying, so messages must name the fix. */
 
+import { DISCOVERY_ONLY } from "#discovery-api/messages/protocol.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { EnvironmentError, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { DISCOVERY_ONLY } from "#wire/discovery/protocol.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { describeForClient } from "../registry/store.ts";
 import { TokenGoneError } from "../rules/rejection.ts";
 import { logFailure } from "../service/log-failure.ts";

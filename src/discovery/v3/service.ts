@@ -1,16 +1,8 @@
 /** The gRPC methods that etcd 3.6 and later call for `--discovery-token`. They apply the same rules as the v2 API. */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import {
-  bidiStream,
-  expectSmallResponse,
-  type Method,
-  type Methods,
-  type ServerCall,
-  unary,
-} from "#wire/grpc/service.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { Health, HealthCheckResponse_ServingStatus } from "#wire/proto/gen/health_pb.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Health, HealthCheckResponse_ServingStatus } from "#etcd-api/proto/gen/health_pb.ts";
 import {
   Auth,
   KV,
@@ -18,9 +10,17 @@ import {
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
+import {
+  bidiStream,
+  expectSmallResponse,
+  type Method,
+  type Methods,
+  type ServerCall,
+  unary,
+} from "#etcd-api/server/service.ts";
 import { isKey } from "../access/key-file.ts";
 import { GRPC_REQUEST_FIELDS_MAX } from "../config/limits.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";

@@ -5,18 +5,18 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
-import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { PacedStream } from "#wire/grpc/service.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { Event_EventType, type EventSchema } from "#wire/proto/gen/kv_pb.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { Event_EventType, type EventSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
   type WatchRequest,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { PacedStream } from "#etcd-api/server/service.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { WATCHES_PER_STREAM_MAX } from "../config/limits.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";

@@ -4,12 +4,12 @@
  * `server/etcdserver/api/membership/store.go`, `server/mvcc/buckets`, `server/etcdserver/backend.go`.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import type { ConfState } from "#raft/conf.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "../members/member.ts";
 import { decodeContext, encodeMemberContext } from "../members/member-json.ts";
 import type { Backend } from "../storage/backend.ts";

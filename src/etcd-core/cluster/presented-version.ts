@@ -8,7 +8,7 @@ import {
   ETCD_VERSION,
   isVersionAtLeast,
   type MinorVersion,
-} from "#wire/proto/etcd-version.ts";
+} from "#etcd-api/proto/etcd-version.ts";
 
 export interface VersionRange {
   /** The node's own version, for example `3.5.16`. It goes into Raft's headers, where other nodes follow it. */

@@ -4,10 +4,10 @@
  * `server/etcdserver/{server,apply_v2}.go`.
  */
 
+import type { Request } from "#etcd-api/proto/request.ts";
 import { assert } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
-import type { Request } from "#wire/proto/request.ts";
 import type { Attributes, Member } from "../members/member.ts";
 import {
   compareMembers,

@@ -3,12 +3,12 @@
  * appliers and snapshots change it.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { EMPTY_REQUEST } from "#etcd-api/proto/request.ts";
 import { assert } from "#lib/assert.ts";
 import { catchRejection, type RefusedError } from "#lib/errors.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import type { Snapshot } from "#raft/message.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import type { Member } from "../members/member.ts";
 import { TreeStore } from "../state/v2store/tree-store.ts";
 import type { V3Machine } from "../state/v3-machine.ts";

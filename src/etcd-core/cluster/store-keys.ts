@@ -2,7 +2,7 @@
  * The keys of the membership in the v2 store. Pure. Source: etcd `server/etcdserver/api/membership/store.go`,
  * `server/etcdserver/server.go` (storeMemberAttributeRegexp).
  */
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 
 export const MEMBERS_KEY = "/0/members";
 export const REMOVED_KEY = "/0/removed_members";

@@ -3,8 +3,8 @@
  * `server/etcdserver/{cluster_util,server}.go` (monitorVersions), `api/membership/{cluster,downgrade}.go`.
  */
 
+import { isVersionAtLeast, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { isVersionAtLeast, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 
 export interface Version {
   readonly major: number;

@@ -1,5 +1,5 @@
 /** The part of `NodeConfig` for bootstrapping with `--discovery-token`. Pure. */
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import type { DiscoveryV3Config } from "#discovery-api/client/v3/config.ts";
 import type { NodeSettings } from "./node-flags.ts";
 
 /** Collects the settings of v3 discovery. Returns undefined if no token is set. */

@@ -1,13 +1,13 @@
 /** Validates a node's settings against each other, in etcd's order and with etcd's messages. */
 
 import { isIP } from "node:net";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { type AdviceOptions, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { GivenFlags } from "#lib/flags/parse.ts";
 import { formatGoDuration, parseGoDuration } from "#lib/go/duration.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { checkNotJoinUrl } from "./agent-only.ts";
 import type { SettingRules } from "./etcd-dialect.ts";
 import { checkFormerNameConflicts } from "./former-flags.ts";

@@ -1,10 +1,10 @@
 /** A node's validated configuration, with all defaults applied. `readNodeConfig` builds it once. Pure. */
 
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import type { DiscoveryV3Config } from "#discovery-api/client/v3/config.ts";
+import type { MinorVersion } from "#etcd-api/proto/etcd-version.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { LogFormat } from "#lib/log/log-format-flag.ts";
-import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 import type { V3Config } from "./v3-config.ts";
 
 /** The TLS flags for either clients or peers. A path is empty if it is not set. */

@@ -4,12 +4,12 @@
  * Source: etcd `server/etcdmain/{config,help}.go`, `server/embed/config.go`.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { boolean, type FlagValues, mergeFlagGroups, text, withAlias, withChoices } from "#lib/flags/flags.ts";
 import { goChoice, goDuration, goInteger, goList, goOrigins, goUrls } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { type GivenFlags, resolveFlagValues } from "#lib/flags/parse.ts";
 import { LOG_FORMAT_FLAG, LOG_FORMATS } from "#lib/log/log-format-flag.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { USE_JOIN } from "./agent-only.ts";
 import type { SettingRules } from "./etcd-dialect.ts";
 import { FEATURE_GATES_FLAG, type Features, resolveFeatures } from "./feature-gates.ts";

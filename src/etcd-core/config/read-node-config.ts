@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
+import { ETCD_RELEASES, ETCD_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
@@ -13,7 +14,6 @@ import { joinHostPort } from "#lib/host-port.ts";
 import { LOG_THRESHOLDS } from "#lib/log/log-entry.ts";
 import { LOG_FORMATS } from "#lib/log/log-format-flag.ts";
 import { FLAG_WARNINGS, MSG } from "#lib/log/log-messages.ts";
-import { ETCD_RELEASES, ETCD_VERSION } from "#wire/proto/etcd-version.ts";
 import { checkNoAgentFlags, checkNoAgentVariables, checkNotJoinUrl } from "./agent-only.ts";
 import { findDefaultHost } from "./default-host.ts";
 import { buildDiscoveryV3Config } from "./discovery-v3.ts";

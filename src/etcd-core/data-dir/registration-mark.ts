@@ -7,11 +7,11 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RegistrationMark } from "#client/registration/token-protocol.ts";
+import type { RegistrationMark } from "#discovery-api/client/registration/token-protocol.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 const FILE = "discovery-registration";
 

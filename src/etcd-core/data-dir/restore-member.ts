@@ -1,12 +1,12 @@
 /** Creates the data directory of a new cluster's member from a database. Source: etcd `etcdutl/snapshot/v3_snapshot.go`. */
 import { dirname, join } from "node:path";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { UsageError } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { EMPTY_CONF_STATE } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import type { Snapshot } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { BboltReader } from "../bbolt/reader.ts";
 import { layOutFile } from "../bbolt/writer.ts";
 import { renderConfStateJson } from "../cluster/member-buckets.ts";

@@ -2,11 +2,12 @@
  * The first members and log entries of a new cluster. Pure. Source: etcd
  * `server/etcdserver/{raft,api/membership/cluster}.go` (startNode, NewClusterFromURLsMap), `raft/bootstrap.go`.
  */
+
+import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import type { Entry } from "#raft/message.ts";
-import { computeClusterId, computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import type { Member } from "./member.ts";
 import { compareMembers, encodeMemberContext } from "./member-json.ts";
 

@@ -3,10 +3,10 @@
  * Source: etcd `server/etcdserver/api/snap/snapshotter.go`.
  */
 import { crc32c } from "@node-rs/crc32";
+import { Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Snapshot } from "#raft/message.ts";
 import { decodeSnapshot, encodeSnapshot } from "#raft/raftpb.ts";
-import { Reader, Writer } from "#wire/proto/wire.ts";
 
 /** Encodes the file in two parts, which avoids another copy of a large snapshot. */
 export function encodeSnapFile(snapshot: Snapshot): readonly [head: Uint8Array, data: Uint8Array] {

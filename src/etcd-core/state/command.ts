@@ -1,6 +1,6 @@
 /** Classifies the v3 requests in the log. Pure. Source: etcd `server/etcdserver/apply.go` (applierV3backend.Apply). */
-import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
-import type { V3Kind, V3Requests } from "#wire/proto/v3-requests.ts";
+import type { InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import type { V3Kind, V3Requests } from "#etcd-api/proto/v3-requests.ts";
 
 /** The order is etcd's. If a request sets several fields, the first one wins. */
 const KINDS = [

@@ -3,8 +3,8 @@
  * on an unknown request, and again at every restart. Pure.
  * Source: etcd `etcdserver/apply.go@v3.4.23`, `auth/store.go@v3.4.23`.
  */
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import type { V3Kind } from "#wire/proto/v3-requests.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import type { V3Kind } from "#etcd-api/proto/v3-requests.ts";
 
 const SINCE_3_5: readonly V3Kind[] = [
   "authStatus",

@@ -9,14 +9,14 @@
  * Source: etcd `server/etcdserver/apply_auth.go`, `server/etcdserver/v3_server.go`.
  */
 
-import { unreachable } from "#lib/assert.ts";
 import {
   AlarmRequest_AlarmAction,
   type DeleteRangeRequest,
   type PutRequest,
   type RequestOp,
   type TxnRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { unreachable } from "#lib/assert.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { AuthCaller } from "./auth/caller.ts";
 import type { V3Command } from "./command.ts";

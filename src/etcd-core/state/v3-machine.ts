@@ -7,15 +7,15 @@
  * Source: etcd `server/etcdserver/{server,apply,apply_auth,corrupt}.go`.
  */
 import { create } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import type { InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { catchRpcError, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Response } from "#etcd-api/proto/v3-requests.ts";
 import { unreachable } from "#lib/assert.ts";
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { catchRpcError, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Response } from "#wire/proto/v3-requests.ts";
 import type { Backend } from "../storage/backend.ts";
 import { AuthStore, type AuthStoreOptions } from "./auth/auth-store.ts";
 import { type AuthCaller, NOBODY } from "./auth/caller.ts";

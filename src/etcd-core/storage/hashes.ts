@@ -3,10 +3,10 @@
  * Source: etcd `server/mvcc/backend/backend.go` (Hash), `server/mvcc/{hash,kvstore,key_index}.go` (HashKV).
  */
 
+import { Reader } from "#etcd-api/proto/wire.ts";
 import { Crc } from "#lib/bytes/crc.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { Reader } from "#wire/proto/wire.ts";
 import { type BackendBucket, BUCKETS, KEY_BUCKET, type StoredRevision } from "./backend.ts";
 import type { BackendContents } from "./contents.ts";
 import { decodeRevisionKey, encodeRevisionKey, FINISHED_COMPACTION } from "./revision-key.ts";

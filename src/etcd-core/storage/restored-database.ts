@@ -4,11 +4,11 @@
  * `server/etcdserver/api/membership/store.go` (TrimMembershipFromBackend).
  */
 
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import type { BboltDatabase } from "../bbolt/database.ts";
 import type { BboltBucket, BboltItem } from "../bbolt/writer.ts";
 import { BUCKETS } from "./backend.ts";

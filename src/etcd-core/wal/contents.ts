@@ -1,9 +1,10 @@
 /** Reads the contents of the log after a snapshot. Source: etcd `wal.go` (ReadAll, ValidSnapshotEntries). */
+
+import { decodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
+import { Slab } from "#etcd-api/proto/slab.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { EMPTY_HARD_STATE, type Entry, type HardState } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
-import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
-import { Slab } from "#wire/proto/slab.ts";
 import type { SnapshotMark, WalContents } from "./interfaces.ts";
 import { type LocatedRecord, type LogEnd, listSegments, readRecords, selectSegments } from "./log-reader.ts";
 import { decodeMark, RecordType } from "./record.ts";

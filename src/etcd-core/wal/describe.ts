@@ -1,5 +1,9 @@
 /** Formats WAL records for `quorate ctl wal dump`. Pure. */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { decodeMetadata } from "#etcd-api/proto/metadata.ts";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
 import { toPaddedHex } from "#lib/bytes/padded-hex.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
@@ -8,10 +12,6 @@ import { type ConfChange, describeConfig } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { decodeEntry, decodeHardState } from "#raft/raftpb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { decodeMetadata } from "#wire/proto/metadata.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
-import type { Request } from "#wire/proto/request.ts";
 import { decodeMark, RecordType, type WalRecord } from "./record.ts";
 
 export const ENTRY_KINDS = ["conf", "empty", "v2", "v3", "unreadable"] as const;

@@ -1,8 +1,8 @@
 /** Encodes WAL records into frames, chained by their checksum. Pure. */
 import { crc32c } from "@node-rs/crc32";
+import { Writer } from "#etcd-api/proto/wire.ts";
 import type { Entry, HardState } from "#raft/message.ts";
 import { encodeHardState, writeEntry } from "#raft/raftpb.ts";
-import { Writer } from "#wire/proto/wire.ts";
 import { computePadding, WAL_FRAME_HEAD_BYTES, writeFrameHead } from "./frame.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 import { encodeMark, RecordType } from "./record.ts";

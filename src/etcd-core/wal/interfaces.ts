@@ -1,8 +1,8 @@
 /** The interface of the write-ahead log. The file format is etcd's (`server/storage/wal`). */
 
+import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import type { ConfState } from "#raft/conf.ts";
 import type { Entry, HardState } from "#raft/message.ts";
-import type { Metadata } from "#wire/proto/metadata.ts";
 
 /** The log's reference to a snapshot file. */
 export interface SnapshotMark {

@@ -1,7 +1,7 @@
 /** Codecs for WAL records (walpb.Record) and snapshot marks (walpb.Snapshot). Pure. */
 
+import { Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { decodeConfState, encodeConfState } from "#raft/raftpb.ts";
-import { Reader, Writer } from "#wire/proto/wire.ts";
 import type { SnapshotMark } from "./interfaces.ts";
 
 /** Wire numbers of a record's type (etcd `wal.go`). */

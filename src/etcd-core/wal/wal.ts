@@ -3,10 +3,10 @@
 import { constants } from "node:fs";
 import { copyFile, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { encodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory, syncPath } from "#lib/files/sync-directory.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
-import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import { readContents, readMarks, type WalStart } from "./contents.ts";
 import { RecordEncoder } from "./encoder.ts";
 import { FileWal, SEGMENT_BYTES, type WalOptions } from "./file-wal.ts";

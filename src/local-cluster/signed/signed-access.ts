@@ -1,11 +1,11 @@
 /** The join URL of a signed local cluster. */
 import { readFileSync } from "node:fs";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
-import { DiscoveryClient } from "#client/discovery-client.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import { CertificateAccess } from "../certificate-access.ts";
 import type { ClusterFolder } from "../folder.ts";
 import type { LocalClusterAccess } from "../local-cluster-access.ts";

@@ -5,13 +5,17 @@
  */
 
 import type { Logger } from "pino";
-import { buildInitialCluster, type InitialCluster } from "#client/registration/initial-cluster.ts";
-import { ClusterFullError, checkMemberName } from "#client/registration/rules.ts";
+import {
+  buildInitialCluster,
+  type InitialCluster,
+} from "#discovery-api/client/registration/initial-cluster.ts";
+import { ClusterFullError, checkMemberName } from "#discovery-api/client/registration/rules.ts";
 import {
   bootstrapWithToken,
   type RegistrationMark,
   type TokenProtocol,
-} from "#client/registration/token-protocol.ts";
+} from "#discovery-api/client/registration/token-protocol.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { openRegistrationMark, removeRegistrationMark } from "#etcd-core/data-dir/registration-mark.ts";
@@ -20,8 +24,7 @@ import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { NameResolver } from "#lib/resolver.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { joinExisting } from "./join-existing.ts";
@@ -130,7 +133,7 @@ export async function findProxyPeerUrls(
 
 /** Reads the members of a full token. @throws the errors of `TokenClient`; EnvironmentError token_behind. */
 async function readFounders(config: NodeConfig, signal: AbortSignal): Promise<InitialCluster> {
-  const { TokenClient } = await import("#client/token-client.ts");
+  const { TokenClient } = await import("#discovery-api/client/token-client.ts");
   const { size, values } = await new TokenClient(config, config.discoveryTls, signal).read();
   if (values.length === size) return buildInitialCluster(values, getDiscoveryToken(config));
   throw new EnvironmentError(
@@ -143,13 +146,13 @@ async function readFounders(config: NodeConfig, signal: AbortSignal): Promise<In
 /** Loads the discovery client on demand, because a node needs it only at its first start. */
 async function loadProtocol(config: NodeConfig, role?: "observer"): Promise<TokenProtocol> {
   return config.discoveryV3 === undefined
-    ? (await import("#client/v2/protocol.ts")).createV2Protocol(
+    ? (await import("#discovery-api/client/v2/protocol.ts")).createV2Protocol(
         config.discovery,
         config.discoveryProxy,
         role,
         config.discoveryTls,
       )
-    : (await import("#client/v3/protocol.ts")).createV3Protocol(config.discoveryV3);
+    : (await import("#discovery-api/client/v3/protocol.ts")).createV3Protocol(config.discoveryV3);
 }
 
 function resolveInitialCluster(

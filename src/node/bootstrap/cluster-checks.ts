@@ -3,7 +3,7 @@
  * (VerifyBootstrap, VerifyJoinExisting).
  */
 
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import { getErrorMessage, RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrlsMap } from "#lib/flags/go-url.ts";
 import type { AddressResolver } from "#lib/resolver.ts";

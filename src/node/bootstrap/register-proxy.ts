@@ -1,15 +1,15 @@
 /** Tells quorate's discovery service about a proxy, so that the token's page can list it. etcd's proxy does not do this. */
 
-import { createTokenService, requestStatus } from "#client/http/token-service.ts";
-import { formatMemberValue } from "#client/registration/initial-cluster.ts";
-import { sendV2 } from "#client/v2/requests.ts";
-import { getRegistryFolder, listTokenHttpUrls } from "#client/v3/registry.ts";
-import { openDiscoveryRpc } from "#client/v3/rpc.ts";
+import { createTokenService, requestStatus } from "#discovery-api/client/http/token-service.ts";
+import { formatMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
+import { sendV2 } from "#discovery-api/client/v2/requests.ts";
+import { getRegistryFolder, listTokenHttpUrls } from "#discovery-api/client/v3/registry.ts";
+import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
+import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { DEFAULT_PEER_URL } from "#etcd-core/config/node-flags.ts";
 import { matchesSchema } from "#lib/schema.ts";
-import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
 
 /** The proxy's start waits at most this long for each request. */
 const TIMEOUT_MS = 2000;

@@ -10,14 +10,14 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
-import type { InitialCluster } from "#client/registration/initial-cluster.ts";
-import { resolveSrvCluster, type SrvRequest, type SrvTools } from "#client/srv.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import { resolveSrvCluster, type SrvRequest, type SrvTools } from "#discovery-api/client/srv.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { formatUrlsMap, parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { describeLookupFailure, getNameServerAdvice, resolveWithNameServers } from "#lib/resolver.ts";
-import { matchesHost } from "#wire/pki/certificate-names.ts";
+import { matchesHost } from "#net/pki/certificate-names.ts";
 
 /** Looks up the members in SRV records. @throws RefusedError srv_lookup, srv_mixed, srv_without_self */
 export async function findSrvMembers(

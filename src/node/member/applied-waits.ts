@@ -1,5 +1,5 @@
 /** Promises that wait for this member to apply an entry. */
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 
 interface Waiting {
   readonly index: number;

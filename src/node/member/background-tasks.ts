@@ -1,10 +1,10 @@
 /** Starts and stops a member's timers. Most of the tasks run only on the leader. */
 
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type CompactionPlan, createCompactionPlan } from "../replica/auto-compaction.ts";
 import type { Engine } from "./engine.ts";
 import { getElectionTicks, speedUpFirstElection } from "./first-election.ts";

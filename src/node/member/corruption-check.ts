@@ -4,11 +4,11 @@
  */
 
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import type { KeyspaceHash } from "../peer/interfaces.ts";
 import type { CompactionHash, KeyspaceHashes } from "./maintenance/keyspace-hashes.ts";
 

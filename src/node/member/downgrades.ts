@@ -5,11 +5,11 @@
  */
 
 import type { Logger } from "pino";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { DowngradeRequest_DowngradeAction } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { formatVersion, parseVersion, toMinorVersion, type Version } from "#etcd-core/cluster/version.ts";
 import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { DowngradeRequest_DowngradeAction } from "#wire/proto/gen/rpc_pb.ts";
-import { adaptErrorToRelease, Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { DowngradeOperations } from "../api/v3/v3-node.ts";
 import type { Engine } from "./engine.ts";
 import type { FetchVersions } from "./fetch-versions.ts";

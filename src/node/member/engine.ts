@@ -5,6 +5,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits, V3Responses } from "#etcd-api/proto/v3-requests.ts";
 import { versionTooLowError } from "#etcd-core/cluster/version.ts";
 import type { V3Config } from "#etcd-core/config/v3-config.ts";
 import type { Member } from "#etcd-core/members/member.ts";
@@ -24,10 +28,6 @@ import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { wallClock } from "#lib/wall-clock.ts";
 import type { ConfChangeV1 } from "#raft/conf.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { Request } from "#wire/proto/request.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3RequestInits, V3Responses } from "#wire/proto/v3-requests.ts";
 import type { V3Node } from "../api/v3/v3-node.ts";
 import { withRpcErrors } from "../api/v3/with-rpc-errors.ts";
 import type { PeerStats } from "../peer/stats.ts";

@@ -1,10 +1,10 @@
 /** Fetches the versions of other members. Source: etcd `server/etcdserver/cluster_util.go` (getVersions). */
 
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { MemberRequestOptions } from "#wire/client/http-client.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { MemberRequestOptions } from "#net/client/http-client.ts";
 import { getVersion, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";
 
 /** A member that responds on none of its URLs maps to undefined. Never rejects. */

@@ -2,10 +2,10 @@
 
 import { once } from "node:events";
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeadershipOperations } from "../api/v3/v3-node.ts";
 import type { Engine } from "./engine.ts";
 

@@ -4,11 +4,11 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { LeaseOperations, LeaseTimes } from "../api/v3/v3-node.ts";
 import type { LeaseKeeper, LeaseRejection, LeaseRenewal, LeaseState } from "../peer/interfaces.ts";
 import type { ForwardingFailure } from "../peer/lease-http.ts";

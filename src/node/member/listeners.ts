@@ -12,12 +12,12 @@ import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
-import { divideConnectionLimit, warnIfConnectionLimitLow } from "#wire/server/connection-limit.ts";
-import type { HttpRejection, HttpRejectionReason } from "#wire/server/http-rejection.ts";
-import type { ListenAddress } from "#wire/server/listen.ts";
-import { Listener, type ListenerLimits, type ListenerOptions } from "#wire/server/listener.ts";
-import { OpenConnections } from "#wire/server/open-connections.ts";
+import type { TlsSide } from "#net/pki/tls.ts";
+import { divideConnectionLimit, warnIfConnectionLimitLow } from "#net/server/connection-limit.ts";
+import type { HttpRejection, HttpRejectionReason } from "#net/server/http-rejection.ts";
+import type { ListenAddress } from "#net/server/listen.ts";
+import { Listener, type ListenerLimits, type ListenerOptions } from "#net/server/listener.ts";
+import { OpenConnections } from "#net/server/open-connections.ts";
 import { resolveListenUrls } from "./listen-names.ts";
 
 /** Go's default of 1 MiB, plus the 4 KiB that its server adds. */

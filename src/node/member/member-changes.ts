@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import {
   type ClusterHealth,
   checkAdd,
@@ -18,7 +19,6 @@ import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/me
 import { unreachable } from "#lib/assert.ts";
 import { NO_BYTES, type NodeId } from "#raft/message.ts";
 import type { Status } from "#raft/status.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { ClusterOperations } from "../api/v3/v3-node.ts";
 import type { PromoteResult } from "../peer/interfaces.ts";
 import { ApiError } from "../replica/api-error.ts";

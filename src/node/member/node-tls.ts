@@ -6,13 +6,13 @@ import { join } from "node:path";
 import type { Logger } from "pino";
 import type { NodeConfig, TlsFlags } from "#etcd-core/config/node-config.ts";
 import { UsageError } from "#lib/errors.ts";
-import { toOpensslCiphers } from "#wire/pki/cipher-suites.ts";
-import { openClientTls } from "#wire/pki/client-tls.ts";
-import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { type TlsProtocol } from "#wire/pki/secure-context.ts";
-import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
+import { toOpensslCiphers } from "#net/pki/cipher-suites.ts";
+import { openClientTls } from "#net/pki/client-tls.ts";
+import type { KeyPairFiles } from "#net/pki/key-pair.ts";
+import { type TlsProtocol } from "#net/pki/secure-context.ts";
+import { ensureSelfSigned } from "#net/pki/self-signed.ts";
+import { openServerTls } from "#net/pki/server-tls.ts";
+import type { TlsSide } from "#net/pki/tls.ts";
 
 type SideConfig = Pick<
   NodeConfig,

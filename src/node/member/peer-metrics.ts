@@ -4,9 +4,9 @@
  */
 
 import type { Registry } from "@prometheus-io/client";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { NONE, type NodeId } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { PeerCounters, PeerHistograms } from "../peer/counters.ts";
 
 export interface CountedPeers {

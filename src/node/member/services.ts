@@ -1,13 +1,13 @@
 /** Assembles the services that run on the engine, and the interfaces through which clients and peers reach them. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
+import { AlarmRequest_AlarmAction, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { VERSION } from "#lib/version.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
-import { ConnectionPool } from "#wire/client/http-request.ts";
-import { AlarmRequest_AlarmAction, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import type { ConnectTls } from "#net/client/dial.ts";
+import { ConnectionPool } from "#net/client/http-request.ts";
 import type { V2Node } from "../api/v2/v2-node.ts";
 import type { V3Operations } from "../api/v3/v3-node.ts";
 import { promoteMember, VERSION_TIMEOUT_MS } from "../peer/cluster-http.ts";

@@ -1,10 +1,10 @@
 /** Turns the replica's tickets into promises. */
 
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Response } from "#etcd-api/proto/v3-requests.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import type { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { must } from "#lib/assert.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Response } from "#wire/proto/v3-requests.ts";
 import { apiErrorToRpc } from "../api/v3/with-rpc-errors.ts";
 import { ApiError } from "../replica/api-error.ts";
 import type { RequestOutcome, TicketOutcome } from "../replica/effects.ts";

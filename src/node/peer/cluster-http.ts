@@ -8,8 +8,8 @@ import type { Member } from "#etcd-core/members/member.ts";
 import { parseMembers } from "#etcd-core/members/member-json.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import { type HttpResponse, type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import { type HttpResponse, type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import type { PromoteResult } from "./interfaces.ts";
 
 /** The time limits for fetching a member's version and the member list. */

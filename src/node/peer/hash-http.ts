@@ -3,12 +3,12 @@
  * `server/etcdserver/corrupt.go` (hashKVHandler, HashByRev).
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import { allowMethod, getRequestHeader, JSON_TYPE, sendBody, sendError } from "./http-responses.ts";
 import type { KeyspaceHash } from "./interfaces.ts";
 import { BodyError, type BodyLimits, readRequest } from "./request-body.ts";

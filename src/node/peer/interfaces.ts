@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
 import type { Member } from "#etcd-core/members/member.ts";
+import type { ConnectTls } from "#net/client/dial.ts";
 import type { Message } from "#raft/message.ts";
-import type { ConnectTls } from "#wire/client/dial.ts";
 import type { DatabaseFormat } from "./snapshot-format.ts";
 import type { PeerStats } from "./stats.ts";
 

@@ -3,10 +3,10 @@
  * (RenewHTTP, TimeToLiveHTTP).
  */
 
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "#wire/proto/gen/lease_pb.ts";
-import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { LeaseInternalRequestSchema, LeaseInternalResponseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
+import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import type { LeaseRejection, LeaseRenewal, LeaseState } from "./interfaces.ts";
 
 export const LEASES_PATH = "/leases";

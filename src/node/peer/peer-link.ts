@@ -3,10 +3,10 @@
  * `rafthttp/peer_status.go`).
  */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { type DialTarget } from "#wire/client/dial-target.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { type DialTarget } from "#net/client/dial-target.ts";
 import { type PeerCounters } from "./counters.ts";
 import { createDebouncedLog, type DebouncedLog } from "./debounced-log.ts";
 import { type FollowerStats } from "./follower-stats.ts";

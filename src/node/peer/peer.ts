@@ -1,7 +1,7 @@
 /** The channels to and from one other member (etcd `rafthttp/peer.go`). */
 import type { ServerResponse } from "node:http";
+import type { DialTarget } from "#net/client/dial-target.ts";
 import type { Message } from "#raft/message.ts";
-import type { DialTarget } from "#wire/client/dial-target.ts";
 import { chooseChannel } from "./channel-choice.ts";
 import { CommitNotices } from "./commit-notices.ts";
 import { PeerLink } from "./peer-link.ts";

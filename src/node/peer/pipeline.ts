@@ -5,11 +5,11 @@
 
 import type { ClientRequest } from "node:http";
 import { getErrorCode } from "#lib/errors.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
+import { waitForResponse } from "#net/client/http-request.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import type { DialTarget } from "#wire/client/dial-target.ts";
-import { waitForResponse } from "#wire/client/http-request.ts";
 import { type PeerLink } from "./peer-link.ts";
 
 const CONCURRENT_POSTS_MAX = 4;

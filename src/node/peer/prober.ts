@@ -2,10 +2,11 @@
  * Measures a peer's round-trip time and clock drift, only for logs and metrics (etcd `rafthttp/probing_status.go`,
  * `github.com/xiang90/probing`).
  */
+
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import { PeerUnreachableError, requestMember } from "#wire/client/http-client.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import { PeerUnreachableError, requestMember } from "#net/client/http-client.ts";
 import { type PeerLink } from "./peer-link.ts";
 
 const INTERVAL_MS = 4_000;

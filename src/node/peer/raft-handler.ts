@@ -5,12 +5,12 @@
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { catchRejection, RefusedError } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
+import { failRequest } from "#net/server/fail-request.ts";
 import {
   allowMethod,
   getRequestHeader,

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { toPlainBytes } from "#wire/client/http-request.ts";
+import { toPlainBytes } from "#net/client/http-request.ts";
 
 /** The other side stopped sending, or sends more than is allowed. */
 export class BodyError extends Error {

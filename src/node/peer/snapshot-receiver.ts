@@ -4,12 +4,12 @@
  */
 
 import type { IncomingMessage } from "node:http";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { freeAfterUse } from "#lib/bytes/free-after-use.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
 import { type Message, MessageType, type Snapshot } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { BodyError, ByteBudget, readBodyChunks } from "./request-body.ts";
 import { type DatabaseFormat, verifyChecksum } from "./snapshot-format.ts";
 import { MessageFrameReader } from "./streams/message-stream.ts";

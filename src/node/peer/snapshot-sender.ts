@@ -5,14 +5,14 @@
 
 import type { ClientRequest, OutgoingHttpHeaders } from "node:http";
 import { finished } from "node:stream/promises";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { Writer } from "#etcd-api/proto/wire.ts";
 import { must } from "#lib/assert.ts";
+import { describeNetworkFailure } from "#net/client/describe-network-failure.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
+import { waitForResponse } from "#net/client/http-request.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { describeNetworkFailure } from "#wire/client/describe-network-failure.ts";
-import type { DialTarget } from "#wire/client/dial-target.ts";
-import { waitForResponse } from "#wire/client/http-request.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { Writer } from "#wire/proto/wire.ts";
 import type { ReadDatabase } from "./interfaces.ts";
 import { type PeerLink } from "./peer-link.ts";
 import { appendChecksum, type DatabaseFormat, SNAPSHOT_PATHS } from "./snapshot-format.ts";

@@ -3,9 +3,9 @@
  * and the counters for metrics. Callers pass the time in milliseconds since 1970.
  */
 
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatGoTime, toGoJsonString } from "#lib/go/json.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { createPeerHistograms, PeerCounters } from "./counters.ts";
 import { FollowerStats } from "./follower-stats.ts";
 

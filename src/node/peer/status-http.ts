@@ -3,7 +3,7 @@
  * version.
  */
 import { isJsonObject, parseJsonObject } from "#lib/json-object.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import { getVersion } from "./cluster-http.ts";
 import type { PeerReport } from "./interfaces.ts";
 

@@ -2,16 +2,16 @@
 
 import type { ClientRequest, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import type { Logger } from "pino";
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { readBody } from "#lib/bytes/body-buffer.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
+import type { ConnectTls, DialOptions } from "#net/client/dial.ts";
+import { type DialTarget } from "#net/client/dial-target.ts";
+import { HandshakeAllowance } from "#net/client/handshake-allowance.ts";
+import { ConnectionPool, limitSilence, startRequest } from "#net/client/http-request.ts";
 import { isLocalThread, type Message, MessageType, NONE } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import type { ConnectTls, DialOptions } from "#wire/client/dial.ts";
-import { type DialTarget } from "#wire/client/dial-target.ts";
-import { HandshakeAllowance } from "#wire/client/handshake-allowance.ts";
-import { ConnectionPool, limitSilence, startRequest } from "#wire/client/http-request.ts";
-import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { PeerSink, PeerTransportOptions } from "./interfaces.ts";
 import type { PeerStats } from "./stats.ts";
 

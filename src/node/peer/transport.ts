@@ -1,12 +1,12 @@
 /** One member's Raft transport to all its peers (etcd `rafthttp/transport.go`). */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { MSG } from "#lib/log/log-messages.ts";
+import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";
+import type { ConnectionPool } from "#net/client/http-request.ts";
 import { type Message, MessageType } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
-import type { ConnectionPool } from "#wire/client/http-request.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { selectMessagesToSend } from "./channel-choice.ts";
 import type { PeerTransportOptions, ReadDatabase } from "./interfaces.ts";
 import { Peer } from "./peer.ts";

@@ -1,8 +1,8 @@
 /** Checks the version headers of peer requests (etcd `rafthttp/util.go`). Pure. */
 
+import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { compareMinors, parseVersion, type Version } from "#etcd-core/cluster/version.ts";
 import { must } from "#lib/assert.ts";
-import { ETCD_VERSION, MIN_CLUSTER_VERSION } from "#wire/proto/etcd-version.ts";
 
 /** The version assumed for members that send no version headers. */
 const OLDEST = "2.0.0";

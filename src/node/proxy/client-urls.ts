@@ -5,7 +5,7 @@
 
 import type { Member } from "#etcd-core/members/member.ts";
 import type { HostPort } from "#lib/host-port.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::"]);
 const LOCALHOST = new Set(["localhost", "127.0.0.1", "::1", ...WILDCARDS]);

@@ -3,7 +3,7 @@
 import type { Logger } from "pino";
 import { MSG } from "#lib/log/log-messages.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import { type DialTarget, parseDialTarget } from "#wire/client/dial-target.ts";
+import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";
 
 /**
  * If the refresh interval is at least this long, a proxy that has no available endpoint refreshes every second instead.

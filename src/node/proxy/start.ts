@@ -10,13 +10,13 @@ import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { failRequest } from "#net/server/fail-request.ts";
 import {
   buildPlainRejection,
   type HttpRejection,
   type HttpRejectionReason,
-} from "#wire/server/http-rejection.ts";
+} from "#net/server/http-rejection.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
 import { type ApiResponse, emptyResponse, methodNotAllowed, textResponse } from "../api/http/response.ts";

@@ -5,16 +5,16 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { getErrorCode } from "#lib/errors.ts";
-import { type DialOptions, dial } from "#wire/client/dial.ts";
-import type { DialTarget } from "#wire/client/dial-target.ts";
+import { type DialOptions, dial } from "#net/client/dial.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
 import {
   ConnectionPool,
   finishRequest,
   type RequestOptions,
   startRequest,
-} from "#wire/client/http-request.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { enforceDeadlines } from "#wire/server/deadlines.ts";
+} from "#net/client/http-request.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { enforceDeadlines } from "#net/server/deadlines.ts";
 
 /** The limit on idle connections to each member. */
 const IDLE_CONNECTIONS_MAX = 128;

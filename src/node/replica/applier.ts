@@ -3,6 +3,8 @@
  * its client. Pure. Source: etcd `server/etcdserver/server.go` (applyEntryNormal, applyConfChange).
  */
 
+import { decodePayload, type EntryPayload } from "#etcd-api/proto/payload.ts";
+import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import {
   storeConfState,
   storeDowngrade,
@@ -27,8 +29,6 @@ import type { ConfChangeV1 } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { hex } from "#raft/describe.ts";
 import { type Entry, EntryType, NONE, type Snapshot } from "#raft/message.ts";
-import { decodePayload, type EntryPayload } from "#wire/proto/payload.ts";
-import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import type { RequestOutcome } from "./effects.ts";
 import type { LeaderTasks } from "./leader-tasks.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -3,13 +3,13 @@
  * and etcd 3.7 reads none. Pure. Source: etcd `server/etcdserver/apply_v2.go@v3.6.14`.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { isBareRequest } from "#etcd-api/proto/payload.ts";
+import { decodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { crashesOnV2 } from "#etcd-core/cluster/presented-version.ts";
 import { parseAttributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { isBareRequest } from "#wire/proto/payload.ts";
-import { decodeRequest } from "#wire/proto/request-codec.ts";
 
 /** Returns the last of the entries that would crash a member of this version, if any. */
 export function findLastFatalEntry(

@@ -3,11 +3,11 @@
  * write. Pure.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { choosePresentedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
 import { isMajority } from "#lib/quorum.ts";
 import type { Entry, NodeId } from "#raft/message.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import { findLastFatalEntry } from "./fatal-entry.ts";
 import type { ReplicaSettings } from "./replica-options.ts";
 

@@ -4,8 +4,8 @@
  * On the leader, a committed entry holds the same array that was proposed, so it needs no decoding. A follower gets a
  * copy back from the leader and finds the request by its id.
  */
-import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
-import type { Request } from "#wire/proto/request.ts";
+import type { InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
 
 /** Requests beyond this number fail with tooManyRequests. */
 const PENDING_MAX = 131_072;

@@ -1,19 +1,19 @@
 /** Encodes local requests and admits or rejects them. Each request gets a ticket that identifies its outcome. Pure. */
 
 import { create, isMessage } from "@bufbuild/protobuf";
-import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
-import type { ConfChangeV1 } from "#raft/conf.ts";
-import { NO_BYTES } from "#raft/message.ts";
 import {
   type InternalRaftRequest,
   InternalRaftRequestSchema,
   type RequestHeader,
-} from "#wire/proto/gen/raft_internal_pb.ts";
-import { encodeEntry } from "#wire/proto/kv-encoders.ts";
-import type { Request } from "#wire/proto/request.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
+} from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import { encodeEntry } from "#etcd-api/proto/kv-encoders.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
+import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits } from "#etcd-api/proto/v3-requests.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { ConfChangeV1 } from "#raft/conf.ts";
+import { NO_BYTES } from "#raft/message.ts";
 import type { ApiErrorReason } from "./api-error.ts";
 import type { EffectQueue } from "./effect-queue.ts";
 import type { RequestOutcome } from "./effects.ts";

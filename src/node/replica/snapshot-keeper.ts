@@ -4,9 +4,10 @@
  *
  * One snapshot is built at a time, over several turns. It may be saved to disk, sent to a lagging peer, or both.
  */
+
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { assert } from "#lib/assert.ts";
 import { type Entry, payloadSize, type Snapshot } from "#raft/message.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /**

@@ -5,6 +5,10 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { EmptyResponseSchema, type InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import { AlarmRequest_AlarmAction, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { repairMembers, storeConfState, wasEverMember } from "#etcd-core/cluster/member-buckets.ts";
 import {
   getOperationName,
@@ -16,10 +20,6 @@ import type { Milliseconds } from "#etcd-core/state/lease/lease.ts";
 import { mayHaveOldMembers } from "#etcd-core/state/old-members.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
 import type { Entry } from "#raft/message.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { EmptyResponseSchema, type InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
-import { AlarmRequest_AlarmAction, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { RequestOutcome } from "./effects.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 

@@ -8,6 +8,7 @@ import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { tryEtcd } from "#agent/member/process/try-etcd.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { ETCDS, etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, startAgain, startSingleMember } from "#test/support/lab/etcd.ts";
@@ -18,7 +19,6 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 test.for(ETCDS)("a trial start of %s names a bad setting, and leaves no data", async ([, found], context) => {
   const [, { etcd, version }] = openLab(context, found);

@@ -2,8 +2,11 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { Compare_CompareTarget, KV, Lease } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   etcdctl,
@@ -27,9 +30,6 @@ import {
   buildTxn,
   putOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 
 const REVISION = 2e12;
 const FLAGS = ["--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"];

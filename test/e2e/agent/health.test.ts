@@ -1,14 +1,14 @@
 /** Real members report their health, and check at their start that a newcomer could replace one of them. */
 
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { withAgent, withAgentAndNode } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
 
 function waitForStatus(
   joinUrl: string,

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { formatJoinUrl, requireJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl, requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { HostileServer } from "#test/support/hostile/hostile-server.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { etcdctl, listMemberNames, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";

@@ -5,7 +5,8 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { identifyProcess } from "#agent/member/process/orphan.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type EtcdBinaries, etcd34, etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import {
@@ -25,7 +26,6 @@ import { namespaces } from "#test/support/lab/namespace.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const PROMOTED = /promoted the learner/;
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));

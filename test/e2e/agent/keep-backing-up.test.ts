@@ -11,7 +11,8 @@ import type { Machine } from "#agent/machine.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { readMetadata } from "#etcd-core/wal/contents.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
@@ -19,7 +20,6 @@ import { etcdctl, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { KEY, openDisk, RUNNING } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 test("a member with users shows a failed backup until the next one is stored, with its position in the log", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { openOperatorAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { LeaderCluster } from "#agent/membership/remove-members.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
 import { etcdctl, READY, startMember, startSingleMember } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -9,7 +10,6 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { member } from "#test/unit/discovery/support/signed-messages.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 test.for(selectPrograms("etcd 3.4", "etcd 3.5", "quorate node"))(
   "a learner of %s counts as healthy exactly while it runs",

@@ -6,6 +6,7 @@ import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import { EtcdCluster } from "#agent/membership/etcd-cluster.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
+import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -19,7 +20,6 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import { FakeMember } from "./fake-member.ts";
 
 const FLAGS = ["--strict-reconfig-check=false", "--bcrypt-cost=4"];

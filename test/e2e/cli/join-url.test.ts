@@ -3,7 +3,8 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl, requireJoinUrl, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { listMemberNames, type Member, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
@@ -11,7 +12,6 @@ import { waitForReport } from "#test/support/lab/fleet/under-join.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 function readOrEmpty(path: string): string {
   try {

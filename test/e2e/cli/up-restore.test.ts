@@ -6,7 +6,8 @@ import { expect, type TestContext, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/destination.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import {
@@ -25,7 +26,6 @@ import { type Lab, openLab, type Place, type StartOptions } from "#test/support/
 import { ADMIN_PATH, probeMachines } from "#test/support/lab/machine.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { openNamespace, UNSHARE } from "#test/support/lab/namespace.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const SERVICE = "10.0.1.1";
 const MEMBER = "10.0.1.10";

@@ -10,7 +10,8 @@ import {
 } from "node:fs";
 import { join, relative } from "node:path";
 import { expect, type TestContext, test } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { etcd35, type Found, findProgram, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { PATIENT_VARIABLES } from "#test/support/lab/etcd.ts";
 import { HERE, type Lab, openLab, type Place } from "#test/support/lab/lab.ts";
@@ -19,7 +20,6 @@ import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Shell } from "#test/support/lab/shell.ts";
 import { extractCommands, SIGNED_HEADING, TERMINAL_PAGE } from "#test/support/lab/typed.ts";
 import { renderScreen } from "#test/support/screen.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const [, PAGE = ""] = readFileSync(join(ROOT, TERMINAL_PAGE), "utf8").split(SIGNED_HEADING);

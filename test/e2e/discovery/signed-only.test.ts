@@ -1,13 +1,13 @@
 /** A signed token keeps unmodified etcd out. */
 
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { ETCDS, etcd36, etcd37 } from "#test/support/lab/binaries.ts";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const sharedService = shareAcrossTests((lab) => Quorate.start(lab));
 

@@ -1,6 +1,7 @@
 /** Our peer transport and Raft core, without a node around them, as the third member of a cluster of real etcds. */
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { MessageType } from "#raft/message.ts";
 import { type EtcdBinaries } from "#test/support/lab/binaries.ts";
@@ -16,7 +17,6 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { RaftMember } from "#test/unit/node/peer/support/raft-member.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 interface Mixed {
   readonly founders: readonly { readonly name: string; readonly peerUrl: string }[];

@@ -3,6 +3,8 @@ import { createHash } from "node:crypto";
 import { globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
+import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { BboltReader } from "#etcd-core/bbolt/reader.ts";
 import { layOutFile } from "#etcd-core/bbolt/writer.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
@@ -18,9 +20,7 @@ import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, UNSHARE } from "#test/support/lab/namespace.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { request } from "#test/unit/wire/proto/support/requests.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { request } from "#test/unit/etcd-api/proto/support/requests.ts";
 
 /** Starts a member, lets it take a snapshot, and kills it in the middle of its work. */
 async function startAndKillMember(lab: Lab, etcd: EtcdBinaries): Promise<Member> {

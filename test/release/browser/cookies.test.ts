@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { chromium } from "playwright-core";
 import { expect, type TestContext, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
+import { ensureSelfSigned } from "#net/pki/self-signed.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
-import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 import { chromiumFound, waitForHeadline } from "./support/browser.ts";
 import { startService } from "./support/service.ts";
 

@@ -1,6 +1,6 @@
 /** A hostile discovery service must not learn the secret if somebody opens the URLs that `quorate new` prints. */
 import { afterAll, expect, test } from "vitest";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { quorate, serveHttp } from "#test/unit/cli/support/command.ts";
 import { chromiumFound, closeBrowser, launch } from "./support/browser.ts";

@@ -2,13 +2,13 @@
 
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { etcd34, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { descriptor, report } from "#test/unit/discovery/support/signed-messages.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { chromiumFound, closeBrowser, launch, visit, waitForHeadline } from "./support/browser.ts";
 import { measureLegibility, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";

@@ -4,6 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { etcd34, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY, startMember } from "#test/support/lab/etcd.ts";
@@ -11,8 +13,6 @@ import { eventually } from "#test/support/lab/eventually.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { BALANCERS, FRONT_ENDS } from "./balancers.ts";
 
 const BASE = "https://127.0.0.1";

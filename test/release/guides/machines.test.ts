@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, probeMachines } from "#test/support/lab/machine.ts";

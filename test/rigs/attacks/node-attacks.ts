@@ -4,10 +4,10 @@ import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import type { Attack, Attacks } from "./attack.ts";
 import { encodeGrpcCalls, encodeUnread, encodeWatchCalls, toFolderRange } from "./requests.ts";
 import {

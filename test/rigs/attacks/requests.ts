@@ -3,11 +3,18 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { encode } from "dns-packet";
 import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Setting } from "#etcd-api/server/http2/http2.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
-import { data, HELLO, headers, httpHeaders, message, settings } from "#test/unit/wire/grpc/support/frames.ts";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import {
+  data,
+  HELLO,
+  headers,
+  httpHeaders,
+  message,
+  settings,
+} from "#test/unit/etcd-api/server/support/frames.ts";
 
 /** After these HTTP/2 settings, the server may not send the body of any response. */
 export const NO_WINDOW = settings([Setting.initialWindowSize, 0]);

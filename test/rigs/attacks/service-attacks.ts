@@ -3,10 +3,10 @@
 import { createSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { FORM } from "#test/support/lab/rig/http.ts";
-import { HELLO } from "#test/unit/wire/grpc/support/frames.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import { HELLO } from "#test/unit/etcd-api/server/support/frames.ts";
 import type { Attacks, Victim } from "./attack.ts";
 import {
   buildSrvQuery,

@@ -5,7 +5,7 @@ import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { type HttpResponse, sendRequest } from "#test/support/lab/rig/http.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
-import { HELLO, headers, httpHeaders, rstStream } from "#test/unit/wire/grpc/support/frames.ts";
+import { HELLO, headers, httpHeaders, rstStream } from "#test/unit/etcd-api/server/support/frames.ts";
 
 export const HOST = "127.0.0.1";
 /** A `newcomer-service` trusts this address as a proxy, because loopback has only one IPv6 address. */

@@ -4,12 +4,12 @@
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Client, credentials, type ServiceError, status } from "@grpc/grpc-js";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { FRONT_ENDS } from "#test/release/deploy/balancers.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { computeEtcdMemberId } from "#test/unit/discovery/http/etcd-client.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { type Entry, type MemberHistory, type Outcome, parsePeerUrl, parseToken } from "./history.ts";
 
 const REQUEST_TIMEOUT_MS = 5000;

@@ -1,6 +1,6 @@
 /** Models an operator who acts on the codes of `quorate status`, and on nothing else. */
 import type { ClusterVerdict } from "#agent/rules/health/assess-cluster.ts";
-import type { HealthCode } from "#wire/health/finding.ts";
+import type { HealthCode } from "#discovery-api/health/finding.ts";
 import type { Condition } from "./host.ts";
 import type { World } from "./world.ts";
 

@@ -1,21 +1,12 @@
 /** The discovery service: its real rules, behind a front end that may lie. */
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
-import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
 import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
 import { acceptMessage, isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth } from "#discovery/rules/signed/current-members.ts";
 import { getStoredReport, readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
-import type { ErrorCode } from "#lib/error-codes.ts";
-import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import {
-  HostileService,
-  LIES,
-  type Lie,
-  type ServiceResponse,
-} from "#test/support/hostile/hostile-service.ts";
-import type { HttpClient } from "#wire/client/outside-client.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import type { Verified, VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import {
   type Envelope,
   isLive,
@@ -24,9 +15,18 @@ import {
   type Report,
   type SignedMessage,
   type SignedState,
-} from "#wire/signed/messages.ts";
-import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+} from "#discovery-api/signed/messages.ts";
+import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { EnvironmentError, RefusedError } from "#lib/errors.ts";
+import type { HttpClient } from "#net/client/outside-client.ts";
+import {
+  HostileService,
+  LIES,
+  type Lie,
+  type ServiceResponse,
+} from "#test/support/hostile/hostile-service.ts";
 import { checkAcceptedReport } from "./checkers/reports-advance.ts";
 import type { Process } from "./process.ts";
 import type { World } from "./world.ts";

@@ -1,4 +1,6 @@
 /** The auth workload: an administrator enables auth, then grants and revokes a permission that a guest tries to use. */
+
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import type { Log } from "#test/support/linearizability/v3/check.ts";
 import {
@@ -10,7 +12,6 @@ import {
   type Step,
   type StepResult,
 } from "#test/support/linearizability/v3/grants.ts";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import type { SimNode } from "./node.ts";

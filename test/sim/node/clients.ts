@@ -1,5 +1,6 @@
 /** The v2 workload: reads, writes, swaps, other tree operations, membership changes and leadership transfers. */
 
+import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { encodeMemberContext } from "#etcd-core/members/member-json.ts";
@@ -10,7 +11,6 @@ import type { RequestOutcome } from "#node/replica/effects.ts";
 import { NO_BYTES } from "#raft/message.ts";
 import type { Operation } from "#test/support/linearizability/history.ts";
 import type { Call, Outcome as Heard } from "#test/support/linearizability/register.ts";
-import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import { Violation } from "../violation.ts";
 import type { NodeEnvironment } from "./environment.ts";
 import { type SimNode, UNIT_MS } from "./node.ts";

@@ -5,6 +5,7 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { encodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
 import { readContents } from "#etcd-core/wal/contents.ts";
 import { RecordEncoder } from "#etcd-core/wal/encoder.ts";
 import type { SnapshotMark, WalWrite } from "#etcd-core/wal/interfaces.ts";
@@ -14,7 +15,6 @@ import { must } from "#lib/assert.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { EMPTY_HARD_STATE, type HardState, isEmptyHardState, type Snapshot } from "#raft/message.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { encodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import type { Random } from "../random.ts";
 
 /** The unit of atomic writes. */

@@ -1,11 +1,11 @@
 /** Mirrors the permission checks of `src/node/api/v3/proposer.ts` with the simulator's callbacks. */
 
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits } from "#etcd-api/proto/v3-requests.ts";
 import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
 import type { V3Command } from "#etcd-core/state/command.ts";
 import { checkProposal, needsCurrentAuthState } from "#etcd-core/state/permissions.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
 import type { SimNode } from "./node.ts";
 
 export function proposeAs<K extends V3Kind>(

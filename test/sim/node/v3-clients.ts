@@ -3,6 +3,10 @@
  * first node to apply a change records it, and all others must agree.
  */
 
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { type Watch, type WatchBatch, WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
 import { computeKvHash } from "#etcd-core/storage/hashes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
@@ -20,10 +24,6 @@ import {
 import { GUARDED, GUEST, WRITER } from "#test/support/linearizability/v3/grants.ts";
 import type { Call, Change } from "#test/support/linearizability/v3/keyspace.ts";
 import { decodeText, responseToOutcome, toV3Request } from "#test/support/linearizability/v3/requests.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Violation } from "../violation.ts";
 import { AuthClients, RETRYABLE } from "./auth-clients.ts";
 import type { NodeEnvironment } from "./environment.ts";

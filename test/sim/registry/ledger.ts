@@ -4,7 +4,7 @@ import { getRecordCluster, parseRecord } from "#discovery/registry/etcd/token-re
 import { isSealed, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
-import type { KeyEvent } from "#wire/etcd/keyspace.ts";
+import type { KeyEvent } from "#etcd-api/client/keyspace.ts";
 import { Violation } from "../violation.ts";
 import { LAYOUT } from "./deployment.ts";
 

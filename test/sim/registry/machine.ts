@@ -1,6 +1,6 @@
 /** The process and the network of one front end. It can be paused, killed or cut off, and any call can be delayed or lost. */
 import type { Timers } from "#discovery/registry/etcd/timers.ts";
-import { createUnavailableError, EtcdError } from "#wire/etcd/etcd-error.ts";
+import { createUnavailableError, EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type {
   HeldLock,
   KeyEvent,
@@ -10,8 +10,8 @@ import type {
   RangeResult,
   Txn,
   TxnResult,
-} from "#wire/etcd/keyspace.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/client/keyspace.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { VirtualTime } from "../virtual-time.ts";
 import { listWrites, type MemoryEtcd } from "./memory-etcd.ts";
 

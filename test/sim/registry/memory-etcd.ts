@@ -1,5 +1,5 @@
 /** The state of an etcd cluster: keys, their history, and the limits that etcd puts on a transaction by default. */
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import type {
   KeyEvent,
   KeySpan,
@@ -9,8 +9,8 @@ import type {
   Txn,
   TxnOperation,
   TxnResult,
-} from "#wire/etcd/keyspace.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/client/keyspace.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 
 type Write = Extract<TxnOperation, { type: "put" | "delete" }>;
 

@@ -4,9 +4,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { type AddressInfo, createServer as createListener, type Server } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import type { Envelope, SignedMessage } from "#discovery-api/signed/messages.ts";
+import { CHALLENGE_HEADER } from "#discovery-api/signed/messages.ts";
 import { Random } from "#test/sim/random.ts";
-import type { Envelope, SignedMessage } from "#wire/signed/messages.ts";
-import { CHALLENGE_HEADER } from "#wire/signed/messages.ts";
 import { SEED } from "../seed.ts";
 import { HostileService, type Lie, read, type ServiceResponse } from "./hostile-service.ts";
 

@@ -4,16 +4,16 @@
  * it.
  */
 import { generateKeyPairSync, sign } from "node:crypto";
-import type { Random } from "#test/sim/random.ts";
 import type {
   Envelope,
   MessageByPurpose,
   Purpose,
   SignedMessage,
   SignedState,
-} from "#wire/signed/messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
-import { SIGNATURE_CONTEXT } from "#wire/signed/verify-message.ts";
+} from "#discovery-api/signed/messages.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { SIGNATURE_CONTEXT } from "#discovery-api/signed/verify-message.ts";
+import type { Random } from "#test/sim/random.ts";
 
 export interface ServiceResponse {
   readonly status: number;

@@ -1,7 +1,7 @@
 /** Runs etcd and etcdctl as their users do. */
 
 import { join } from "node:path";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { getFreePort } from "../ports.ts";
 import type { EtcdBinaries } from "./binaries.ts";
 import { eventually, observe } from "./eventually.ts";

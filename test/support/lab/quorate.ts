@@ -1,6 +1,6 @@
 /** `quorate serve` as a process of its own, on a registry that outlives it. */
 import { join } from "node:path";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getFreePort } from "../ports.ts";
 import { getStoreFlags } from "../test-store.ts";
 import { QUORATE } from "./binaries.ts";

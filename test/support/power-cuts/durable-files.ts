@@ -21,8 +21,10 @@ import { readDefaultsRecord, writeDefaultsRecord } from "#agent/member/settings/
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
-import { verifyAs } from "#client/signed/verify-state.ts";
 import { PartialFile } from "#discovery/registry/sqlite/sqlite-file.ts";
+import { verifyAs } from "#discovery-api/client/signed/verify-state.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { readDatabases } from "#etcd-core/data-dir/has-member-data.ts";
 import { BackendWriter } from "#etcd-core/storage/backend-writer.ts";
 import { BatchWriter } from "#etcd-core/storage/batch.ts";
@@ -35,6 +37,8 @@ import type { Wal } from "#etcd-core/wal/interfaces.ts";
 import { createWal, openWal, walExists } from "#etcd-core/wal/wal.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { writeNewFile, writePrivateFile } from "#net/pki/key-files.ts";
+import { ensureSelfSigned } from "#net/pki/self-signed.ts";
 import { ClusterFile } from "#node/proxy/cluster-file.ts";
 import {
   KEY,
@@ -46,10 +50,6 @@ import {
 import { collectBytes } from "#test/unit/agent/backup/memory-destination.ts";
 import { report } from "#test/unit/discovery/support/signed-messages.ts";
 import { buildEntry, buildWalOptions, METADATA } from "#test/unit/etcd-core/wal/support/logs.ts";
-import { writeNewFile, writePrivateFile } from "#wire/pki/key-files.ts";
-import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { expectDurable, LOSSES, type Loss, type PowerCutDisk } from "./expect-durable.ts";
 
 type OpenDisk = (context: TestContext) => PowerCutDisk | Promise<PowerCutDisk>;

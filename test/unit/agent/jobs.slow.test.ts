@@ -9,11 +9,11 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { runJob } from "#agent/backup/jobs/run-job.ts";
 import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 
 const HISTORY = { applied: [{ put: buildPut("a") }], pending: [{ put: buildPut(LEFT_KEY, "a1") }] };

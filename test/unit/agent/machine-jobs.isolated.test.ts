@@ -11,12 +11,12 @@ import { keepBackingUp } from "#agent/backup/keep-backing-up.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
 import { LEFT_KEY } from "#agent/rules/membership/join-record.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { must } from "#lib/assert.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { runInProcess } from "./backup/jobs/run-in-process.ts";
 import {
   createDatabase,

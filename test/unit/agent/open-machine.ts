@@ -6,7 +6,7 @@ import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { createMachine } from "#agent/real-machine.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { KEY } from "./backup/jobs/stored-machine.ts";

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { pinToken, prepareMachine } from "#agent/prepare-machine.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import type { Environment } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { KEY, storeMember } from "./backup/jobs/stored-machine.ts";
 import { readJoin, SERVICE } from "./open-machine.ts";
 

@@ -5,8 +5,8 @@ import { parseEnv } from "node:util";
 import { expect, test } from "vitest";
 import { getAgentFolder } from "#agent/member/data/data-location.ts";
 import { applyDefaults } from "#agent/member/settings/default-settings.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { OLD_CLUSTER, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
 import { openMachine, readJoin } from "./open-machine.ts";
 

@@ -4,12 +4,12 @@ import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { afterEach, expect, test, vi } from "vitest";
 import { CLI_COMMANDS, runCli } from "#cli/run.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { readSecretFile } from "#client/signed/read-secret-file.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { hideArguments, hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { damageJoinUrl, revealsSecret } from "#test/support/damage-join-url.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
 const url = `http://127.0.0.1:1/${key.token}`;

@@ -3,11 +3,11 @@ import { afterEach, expect, test, vi } from "vitest";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
 import { ACCEPTED_FLAGS } from "#discovery/config/serve-flags.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type FlagGroups, mergeFlagGroups, toVariableName } from "#lib/flags/flags.ts";
 import { type Environment, findFlag, parseFlags } from "#lib/flags/parse.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "./support/run-here.ts";
 
 const KEY = new TokenKey();

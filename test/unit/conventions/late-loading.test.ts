@@ -26,9 +26,9 @@ const AT_START = [
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/backup/jobs/job-table.ts",
   "src/agent/backup/backup-store.ts",
-  "src/wire/pki/revocation.ts",
-  "src/wire/pki/self-signed.ts",
-  "src/wire/web/assets.ts",
+  "src/net/pki/revocation.ts",
+  "src/net/pki/self-signed.ts",
+  "src/net/web/assets.ts",
 ];
 
 /**
@@ -40,7 +40,7 @@ const GUARDED = [
   "src/local-cluster/local-supervisor.ts",
   "src/local-cluster/private-network.ts",
   "src/lib/start-thread.ts",
-  "src/wire/web/documents.ts",
+  "src/net/web/documents.ts",
 ];
 
 const LOADS =

@@ -11,7 +11,7 @@ import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { FeatureSet_FieldPresence, MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
 import protobuf from "protobufjs";
 import { expect, test } from "vitest";
-import { generated, parsed } from "../wire/proto/support/proto-files.ts";
+import { generated, parsed } from "../etcd-api/proto/support/proto-files.ts";
 
 function describeGeneratedField(field: DescField): object {
   const isNested = field.message !== undefined || field.oneof !== undefined;

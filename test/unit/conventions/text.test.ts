@@ -65,7 +65,7 @@ test("no file names the host of a package registry or mirror", () => {
 test("text files end with one newline and have no blanks at the end of a line", () => {
   // Skip the recorded responses of real servers, which are kept byte for byte, and the generator's output.
   const text = files
-    .filter((file) => !file.startsWith("src/wire/proto/gen/"))
+    .filter((file) => !file.startsWith("src/etcd-api/proto/gen/"))
     .filter((file) => /\.(ts|cjs|md|json|sh|sql|yml|yaml|txt)$/.test(file) || file === "bin/quorate");
   expect(text.filter((file) => !/[^\n]\n$/.test(read(file)))).toEqual([]);
   expect(findMatchingLines(text, /[ \t]+$/)).toEqual([]);

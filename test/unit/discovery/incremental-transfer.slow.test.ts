@@ -15,6 +15,8 @@ import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Random } from "#test/sim/random.ts";
@@ -22,8 +24,6 @@ import { SEED } from "#test/support/seed.ts";
 import { openSingleMemberKeyspace } from "#test/support/single-member-keyspace.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { ENDPOINT, openTestRegistry, STORE } from "#test/support/test-store.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { ALLOWED_DOMAINS, createPrimary, StrictSecondary, ZONES } from "./dns/support/strict-secondary.ts";
 import {
   buildLongValue,

@@ -5,7 +5,7 @@ import { type AddressInfo, connect } from "node:net";
 import { pipeline } from "node:stream";
 import { createServer } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { DiscoveryClient } from "#client/discovery-client.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { enableAuth } from "#test/unit/node/api/v3/support/open.ts";

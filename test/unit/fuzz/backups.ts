@@ -10,11 +10,11 @@ import {
   readRecords,
 } from "#agent/backup/pieces/piece-format.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { catchRejection, hasCode } from "#lib/errors.ts";
 import { Random } from "#test/sim/random.ts";
 import { collectBytes } from "#test/unit/agent/backup/memory-destination.ts";
 import { deleteEvent, KEYS, putEvent, toRecord } from "#test/unit/agent/backup/pieces/stored-chain.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const BACKUPS = 8;
 const NAMES = 400;

@@ -6,12 +6,12 @@
 import { setImmediate } from "node:timers/promises";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { schedulerStats } from "#lib/limits/scheduler.ts";
 import { selectByStore } from "#test/support/test-store.ts";
 import { FLAG, FRAME, fields, frame, get, PREFACE, reset } from "#test/unit/discovery/http/frames.ts";
 import { fakeConnection, openHarness, type V2ResponseBody } from "#test/unit/discovery/http/harness.ts";
 import { openServer, openWire } from "#test/unit/discovery/http/socket.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
 
 /** Most inputs exercise only the parsers, which are the same for both stores. */
 const RUNS = selectByStore({ sqlite: 2000, etcd: 200 });

@@ -4,6 +4,9 @@
  */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
+import { Bridge, createFallback } from "#etcd-api/server/bridge.ts";
+import { BridgedRequest } from "#etcd-api/server/bridged-request.ts";
+import { FrameType, Setting } from "#etcd-api/server/http2/http2.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
@@ -17,11 +20,8 @@ import {
   rstStream,
   settings,
   windowUpdate,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { accept, Pipe } from "#test/unit/wire/grpc/support/pipe.ts";
-import { Bridge, createFallback } from "#wire/grpc/bridge.ts";
-import { BridgedRequest } from "#wire/grpc/bridged-request.ts";
-import { FrameType, Setting } from "#wire/grpc/http2/http2.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
+import { accept, Pipe } from "#test/unit/etcd-api/server/support/pipe.ts";
 
 const CONNECTIONS = 300;
 

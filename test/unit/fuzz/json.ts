@@ -5,15 +5,15 @@
 
 import { deepStrictEqual, strictEqual } from "node:assert";
 import { type DescMessage, toJsonString } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { TxnRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { parseSingleJsonValue } from "#node/api/v2/json-value.ts";
 import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import { drawMessage } from "./random-message.ts";
 
 const REQUESTS = 3000;

@@ -12,6 +12,10 @@ import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
+import { ANNOUNCEMENT_KINDS } from "#discovery-api/signed/messages.ts";
+import { parseMessage } from "#discovery-api/signed/parse-message.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { Random } from "#test/sim/random.ts";
@@ -21,10 +25,6 @@ import {
   registration,
   report,
 } from "#test/unit/discovery/support/signed-messages.ts";
-import { ANNOUNCEMENT_KINDS } from "#wire/signed/messages.ts";
-import { parseMessage } from "#wire/signed/parse-message.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { damage } from "./json.ts";
 
 const TOKENS = 100;

@@ -25,6 +25,13 @@ import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { RegistryKv } from "#discovery/v3/kv.ts";
+import {
+  PutRequestSchema,
+  type RangeRequest_SortTarget,
+  RangeRequestSchema,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -32,13 +39,6 @@ import { Random } from "#test/sim/random.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, listMembers, NOW } from "#test/unit/discovery/support/make.ts";
 import { storeOldToken } from "#test/unit/discovery/support/old-tokens.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import {
-  PutRequestSchema,
-  type RangeRequest_SortTarget,
-  RangeRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 
 const TOKENS = 60;
 const BATCHES_PER_TOKEN = 5;

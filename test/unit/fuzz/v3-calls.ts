@@ -6,6 +6,16 @@
 import { deepStrictEqual } from "node:assert";
 import { create } from "@bufbuild/protobuf";
 import { Registry } from "@prometheus-io/client";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { RangeResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import {
+  AlarmRequest_AlarmAction,
+  AlarmRequestSchema,
+  RangeRequestSchema,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { awaitWholeMessage, type Methods } from "#etcd-api/server/service.ts";
 import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -16,12 +26,6 @@ import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { TestCall, TestStream } from "#test/unit/node/api/v3/support/calls.ts";
 import { failIfBootstrapped, Lab, newCluster } from "#test/unit/node/member/running.ts";
-import { awaitWholeMessage, type Methods } from "#wire/grpc/service.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
-import { AlarmRequest_AlarmAction, AlarmRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { drawMessage } from "./random-message.ts";
 
 const CALLS = 800;

@@ -8,8 +8,8 @@ import {
   systemResolver,
   useNameServers,
 } from "#lib/resolver.ts";
-import { dial } from "#wire/client/dial.ts";
-import { toDialTarget } from "#wire/client/dial-target.ts";
+import { dial } from "#net/client/dial.ts";
+import { toDialTarget } from "#net/client/dial-target.ts";
 import { FakeDiscovery } from "../discovery/support/fake-discovery.ts";
 
 const TOKEN = "a".repeat(32);

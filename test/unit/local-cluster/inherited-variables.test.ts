@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
-import { findJoinUrl, findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
+import { findJoinUrl, findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
 import { type FlagTable, listFlagVariables } from "#lib/flags/flags.ts";
 import { dropSettings, HIDDEN_VARIABLES, hideSettings } from "#local-cluster/inherited-variables.ts";
 

@@ -6,13 +6,13 @@
 import { once } from "node:events";
 import { expect, test } from "vitest";
 import { WATCHES_PER_STREAM_MAX } from "#discovery/config/limits.ts";
+import { Watch } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
 import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { computeMedian } from "#test/support/lab/rig/measure.ts";
-import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { Watch } from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { HoldingClient, type HttpRequest, waitForText } from "./client.ts";
 import {
   createToken,

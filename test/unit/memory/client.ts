@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { message } from "#test/unit/wire/grpc/support/frames.ts";
+import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import type { Server } from "./servers.ts";
 
 export type Headers = Readonly<Record<string, string>>;

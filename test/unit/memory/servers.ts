@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import type { ConnectionOptions } from "node:tls";
 import { openOperatorTls } from "#agent/api/port-tls.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
 import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Issued } from "#test/support/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";

@@ -1,7 +1,8 @@
 /** A CA for tests of TLS flags. It uses quorate's own code, because that is much faster than starting openssl. */
+
+import { createAuthority, getKeyPairFiles, issuePair } from "#net/pki/authority.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -9,6 +9,7 @@ import { type BuildInput, buildCluster } from "#agent/backup/jobs/replay-jobs.ts
 import { listAside, locateAside } from "#agent/member/data/data-location.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
 import { copyMember } from "#cli/ctl/commands/backup.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
@@ -35,7 +36,6 @@ import {
   takeSnapshot,
   type V3State,
 } from "#test/unit/etcd-core/state/support/v3-model.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { CLUSTER, readMember, StoredMember } from "./stored-member.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });

@@ -5,10 +5,13 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
+import { Bridge } from "#etcd-api/server/bridge.ts";
+import { FrameFlag, FrameType, Http2ErrorCode, Setting } from "#etcd-api/server/http2/http2.ts";
+import { bidiStream, type Methods, type ServerCall, serverStream, unary } from "#etcd-api/server/service.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { createEchoMethods, ECHO } from "#test/unit/wire/grpc/support/echo.ts";
+import { createEchoMethods, ECHO } from "#test/unit/etcd-api/server/support/echo.ts";
 import {
   block,
   call,
@@ -22,12 +25,9 @@ import {
   rstStream,
   settings,
   windowUpdate,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
-import { RECEIVE_BYTES_MAX, type Serving, serve } from "#test/unit/wire/grpc/support/serving.ts";
-import { Bridge } from "#wire/grpc/bridge.ts";
-import { FrameFlag, FrameType, Http2ErrorCode, Setting } from "#wire/grpc/http2/http2.ts";
-import { bidiStream, type Methods, type ServerCall, serverStream, unary } from "#wire/grpc/service.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
+import { RECEIVE_BYTES_MAX, type Serving, serve } from "#test/unit/etcd-api/server/support/serving.ts";
 
 const EMPTY = Buffer.alloc(0);
 const MEBIBYTE = 1024 * 1024;

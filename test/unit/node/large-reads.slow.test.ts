@@ -3,6 +3,10 @@
 import { connect } from "node:http2";
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { Setting } from "#etcd-api/server/http2/http2.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { encodeGrpcCalls } from "#test/rigs/attacks/requests.ts";
@@ -13,13 +17,9 @@ import {
   message,
   settings,
   windowUpdate,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
-import { type Serving, serve } from "#test/unit/wire/grpc/support/serving.ts";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
+import { type Serving, serve } from "#test/unit/etcd-api/server/support/serving.ts";
 import { waitTurns } from "./api/v3/support/calls.ts";
 import { bytes, openApi } from "./api/v3/support/open.ts";
 

@@ -3,6 +3,7 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { DowngradeRequest_DowngradeAction } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { BboltReader } from "#etcd-core/bbolt/reader.ts";
 import { parseMembers } from "#etcd-core/members/member-json.ts";
 import { must } from "#lib/assert.ts";
@@ -14,7 +15,6 @@ import { MsgAppDecoder } from "#node/peer/streams/msgapp-stream.ts";
 import type { StreamDecoder } from "#node/peer/streams/stream-codec.ts";
 import type { Message } from "#raft/message.ts";
 import { encodeMessage } from "#raft/raftpb.ts";
-import { DowngradeRequest_DowngradeAction } from "#wire/proto/gen/rpc_pb.ts";
 import { failIfBootstrapped, Lab, type MemberSlot, waitUntil, write } from "./member/running.ts";
 
 let lab: Lab;

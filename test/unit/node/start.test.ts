@@ -2,20 +2,20 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { GrpcClient, type GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
+import { Auth, Cluster, KV, Lease } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { type MemberRequest, requestMember } from "#net/client/http-client.ts";
+import { revoke } from "#net/pki/authority.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import { readCertificates } from "#net/pki/key-pair.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
 import type { NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { GrpcClient, type GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import { type MemberRequest, requestMember } from "#wire/client/http-client.ts";
-import { revoke } from "#wire/pki/authority.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { readCertificates } from "#wire/pki/key-pair.ts";
-import type { TlsFiles } from "#wire/pki/tls.ts";
-import { Auth, Cluster, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 import { createTestAuthority, listTlsFlags } from "./authority.ts";
 import { LONG_ELECTION_TIMEOUT } from "./member/running.ts";
 

@@ -5,6 +5,8 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
@@ -32,8 +34,6 @@ import {
   V3Model,
   type V3State,
 } from "#test/unit/etcd-core/state/support/v3-model.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
 
 export const CLUSTER = foundCluster(new Map([["default", ["http://localhost:2380"]]]), "crashes");
 const MEMBER_ID = must(CLUSTER.members[0], () => "the cluster has no member").id;

@@ -2,17 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { BboltDatabase } from "#etcd-core/bbolt/database.ts";
-import type { BackendView } from "#etcd-core/storage/backend.ts";
-import { SegmentFile } from "#etcd-core/wal/segment-file.ts";
-import { must } from "#lib/assert.ts";
-import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
-import type { Engine } from "#node/member/engine.ts";
-import type { RunningNode } from "#node/member/start.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { RangeResult } from "#wire/proto/gen/results_pb.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { RangeResult } from "#etcd-api/proto/gen/results_pb.ts";
 import {
   AuthDisableRequestSchema,
   AuthEnableRequestSchema,
@@ -23,8 +14,17 @@ import {
   LeaseGrantRequestSchema,
   PutRequestSchema,
   RangeRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { BboltDatabase } from "#etcd-core/bbolt/database.ts";
+import type { BackendView } from "#etcd-core/storage/backend.ts";
+import { SegmentFile } from "#etcd-core/wal/segment-file.ts";
+import { must } from "#lib/assert.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
+import type { Engine } from "#node/member/engine.ts";
+import type { RunningNode } from "#node/member/start.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import {
   failIfBootstrapped,
   joinCluster,

@@ -6,14 +6,14 @@ import { createOwnConnector } from "#agent/member/own-connector.ts";
 import type { AgentSettings } from "#agent/member/settings/agent-settings.ts";
 import { type KeyState, type KeySummary, listWrittenStates } from "#agent/rules/backups/restored-keys.ts";
 import type { MemberIds } from "#agent/rules/machine-status.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { EnvironmentError, hasCode, toProblem } from "#lib/errors.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { type KeyRow, KeyTable } from "./key-table.ts";
 
 export interface MemberJobInput {

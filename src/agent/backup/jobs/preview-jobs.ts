@@ -10,13 +10,13 @@ import {
   type LeaseSummary,
 } from "#agent/rules/backups/restored-keys.ts";
 import { INTERNAL_PREFIX } from "#agent/rules/membership/join-record.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import { BboltReader } from "#etcd-core/bbolt/reader.ts";
 import { decodeRevisionKey } from "#etcd-core/storage/revision-key.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 import type { BackupStoreAccess } from "../backup-store.ts";
 import { findLeasedKeys } from "../pieces/apply-pieces.ts";
 import { fetchBackup } from "./backup-jobs.ts";

@@ -7,6 +7,9 @@ import type { DataLocation } from "#agent/member/data/data-location.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { replayLog } from "#agent/member/data/replay-log.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY } from "#agent/rules/membership/join-record.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
 import { HASH_BYTES } from "#etcd-core/storage/snapshot-file.ts";
@@ -15,9 +18,6 @@ import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { type BackupStoreAccess, openStore } from "../backup-store.ts";
 
 export interface StoppedBackupInput extends BackupStoreAccess {

@@ -4,6 +4,9 @@
  */
 
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
 import { BboltReader } from "#etcd-core/bbolt/reader.ts";
 import { type BboltBucket, type BboltItem, layOutFile } from "#etcd-core/bbolt/writer.ts";
@@ -18,9 +21,6 @@ import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { toTemporaryPath, writeFileDurably } from "#lib/files/write-file.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import type { NamedBackup } from "../backup-store.ts";
 import { GUESSED, readEvents, readRecords, type WatchEvent } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";

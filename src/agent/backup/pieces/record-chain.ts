@@ -5,13 +5,13 @@
 import type { Clock } from "#agent/machine.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress, ChainStart, HistoryPoint } from "#agent/rules/backups/pieces.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { Lease, Maintenance, Watch, WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getErrorMessage, isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { Lease, Maintenance, Watch, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { readClusterHead } from "../save-snapshot.ts";
 import { encodeLeaseRecord, encodeRecord, readEvents } from "./piece-format.ts";
 import type { PieceStore } from "./piece-store.ts";

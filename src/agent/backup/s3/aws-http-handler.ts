@@ -17,11 +17,11 @@ import { EnvironmentError, getErrorCode } from "#lib/errors.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 import { http } from "#lib/node-http.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import { chooseProxy, describeRoute } from "#wire/client/choose-proxy.ts";
-import { toDialTarget } from "#wire/client/dial-target.ts";
-import { type Route, routeRequest } from "#wire/client/route-request.ts";
-import { explainNetworkFailure } from "#wire/client/unreachable-error.ts";
-import { chooseTrust } from "#wire/pki/trust.ts";
+import { chooseProxy, describeRoute } from "#net/client/choose-proxy.ts";
+import { toDialTarget } from "#net/client/dial-target.ts";
+import { type Route, routeRequest } from "#net/client/route-request.ts";
+import { explainNetworkFailure } from "#net/client/unreachable-error.ts";
+import { chooseTrust } from "#net/pki/trust.ts";
 
 /** The library passes the options of `send` on to the handler. */
 export interface AwsCallOptions {

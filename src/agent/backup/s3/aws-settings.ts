@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
-import { parsePemCertificate } from "#wire/pki/key-pair.ts";
+import { parsePemCertificate } from "#net/pki/key-pair.ts";
 
 export interface AwsSettings {
   /** The config file and the credentials file, which need not exist. */

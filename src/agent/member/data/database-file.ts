@@ -1,6 +1,8 @@
 /** Reads a v3 database in the same way whether etcd or a node wrote it. */
 
 import { LEFT_KEY, parseLeft } from "#agent/rules/membership/join-record.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import type { BboltDatabase } from "#etcd-core/bbolt/database.ts";
 import { readBbolt } from "#etcd-core/bbolt/reader.ts";
 import { type BackendBucket, BUCKETS, type StoredRevision } from "#etcd-core/storage/backend.ts";
@@ -11,8 +13,6 @@ import { type FileContents, readSqlite } from "#etcd-core/storage/sqlite-file.ts
 import { compareBytes } from "#lib/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { EnvironmentError, getErrorCode, RefusedError, toProblem } from "#lib/errors.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
 
 export interface DatabaseFile {
   get(bucket: BackendBucket, key: Uint8Array): Uint8Array | undefined;

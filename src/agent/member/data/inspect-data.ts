@@ -1,9 +1,9 @@
 /** Reads all of a member's data, to find out whether a recovery can use it, and how new it is. */
 
 import type { DataContents, StoredData } from "#agent/rules/machine-status.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { AlarmMemberSchema, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { AlarmMemberSchema, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import type { DataLocation } from "./data-location.ts";
 import { readDatabaseFile, scanDatabase } from "./database-file.ts";
 import { type MemberFiles, statData, statDatabase } from "./member-files.ts";

@@ -1,5 +1,5 @@
 /** Chooses among the places in which `quorate join` can find a join URL or a discovery URL. */
-import { isSigned } from "#client/signed/join-url.ts";
+import { isSigned } from "#discovery-api/client/signed/join-url.ts";
 
 /** An empty value means that the source is not set. */
 export interface DiscoverySources {

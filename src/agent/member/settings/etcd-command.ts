@@ -2,8 +2,9 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
-import type { JoinUrlFlags } from "#client/signed/find-join-url.ts";
-import { isSigned, requireJoinUrl } from "#client/signed/join-url.ts";
+import type { JoinUrlFlags } from "#discovery-api/client/signed/find-join-url.ts";
+import { isSigned, requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { containsSecret } from "#discovery-api/signed/secret-checksum.ts";
 import { AGENT_FLAG_NAMES } from "#etcd-core/config/agent-only.ts";
 import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
 import { loadYaml } from "#etcd-core/config/load-yaml.ts";
@@ -18,7 +19,6 @@ import { type FlagTable, isSwitch, mergeFlagGroups, toVariableName } from "#lib/
 import { type Environment, type GivenFlags, QUORATE_DIALECT, readCommandLine } from "#lib/flags/parse.ts";
 import { JOIN_URL_VARIABLE, SECRET_VARIABLES } from "#lib/flags/secret-flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { containsSecret } from "#wire/signed/secret-checksum.ts";
 import { chooseDiscovery, type DiscoveryChoice } from "./choose-discovery.ts";
 import { JOIN_FLAGS } from "./join-flags.ts";
 

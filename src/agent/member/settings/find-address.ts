@@ -13,7 +13,7 @@ import { createAbortableClock } from "#agent/abort.ts";
 import { createWaitLog } from "#agent/rules/wait-log.ts";
 import { EnvironmentError, formatProblem } from "#lib/errors.ts";
 import { Networks } from "#lib/networks.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 import {
   type AddressChoice,
   type AddressFacts,

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
 import { type DataLocation, getAgentFolder } from "../data/data-location.ts";
 import { describeData } from "../data/read-data.ts";
 import type { InterfaceAddress } from "./choose-address.ts";

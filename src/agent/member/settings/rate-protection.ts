@@ -1,8 +1,8 @@
 /** Says from a member's settings how well its ports are protected. */
 
 import { isLocalUrl, isPlainUrl, listRemoteUrls } from "#agent/rules/contact.ts";
+import type { Protection, ProtectionLevel } from "#discovery-api/signed/protection.ts";
 import type { TlsFlags } from "#etcd-core/config/node-config.ts";
-import type { Protection, ProtectionLevel } from "#wire/signed/protection.ts";
 import type { MemberSettings } from "./agent-settings.ts";
 
 /** Rates the member's peer and client URLs. The metrics listeners are ignored, because they serve no keys. */

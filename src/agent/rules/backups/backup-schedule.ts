@@ -1,8 +1,8 @@
 /** Decides when a member takes a backup. docs/internals/backups.md explains the rules. Pure. */
 
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import { hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
-import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
 import type { BackupRequest } from "../agent-api.ts";
 import type { ListedBackup } from "../machine-status.ts";
 import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";

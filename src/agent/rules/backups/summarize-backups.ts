@@ -1,8 +1,8 @@
 /** Combines what the machines say about their backups, for a report and for a listing. Pure. */
 
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { toReportedText } from "#discovery-api/signed/parse-message.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
-import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { toReportedText } from "#wire/signed/parse-message.ts";
 import type { ListedBackup, MachineStatus } from "../machine-status.ts";
 import type { MachineSurvey } from "../machine-survey.ts";
 import { isBackupOverdue } from "./backup-status.ts";

@@ -1,9 +1,6 @@
 /** Has a cluster judged by its agents' answers. `quorate status` prints the result, and doctor adds to it. Pure. */
 
-import { toProblem } from "#lib/errors.ts";
-import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { plural } from "#lib/plural.ts";
-import { CHECK_LEARNER, hasFullDisk, type JudgedMember } from "#wire/health/check-availability.ts";
+import { CHECK_LEARNER, hasFullDisk, type JudgedMember } from "#discovery-api/health/check-availability.ts";
 import {
   type Cause,
   createFinding,
@@ -11,10 +8,13 @@ import {
   findCauses,
   type HealthCode,
   RESTART_MACHINE,
-} from "#wire/health/finding.ts";
-import { type ClusterState, judgeCluster } from "#wire/health/judge-cluster.ts";
-import { findWeakness } from "#wire/signed/check-protection.ts";
-import { SIDES } from "#wire/signed/protection.ts";
+} from "#discovery-api/health/finding.ts";
+import { type ClusterState, judgeCluster } from "#discovery-api/health/judge-cluster.ts";
+import { findWeakness } from "#discovery-api/signed/check-protection.ts";
+import { SIDES } from "#discovery-api/signed/protection.ts";
+import { toProblem } from "#lib/errors.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { plural } from "#lib/plural.ts";
 import { isLagging } from "../backups/pieces.ts";
 import { areBackupsForgotten, toMemberBackups } from "../backups/summarize-backups.ts";
 import { listAgentAddresses } from "../contact.ts";

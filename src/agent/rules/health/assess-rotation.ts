@@ -3,7 +3,7 @@
  * because "replacement" is about members. docs/cluster/replace-secret.md has the steps. Pure.
  */
 
-import { createFinding, type Finding, findCauses, type HealthCode } from "#wire/health/finding.ts";
+import { createFinding, type Finding, findCauses, type HealthCode } from "#discovery-api/health/finding.ts";
 import { BOTH_JOIN_URLS, hasLeader, isServing, type SecretStatus } from "../machine-status.ts";
 import type { AnsweringMachine } from "../machine-survey.ts";
 import { type ClusterStatus, findMembership } from "./cluster-status.ts";

@@ -1,6 +1,6 @@
 /** Decides which cluster the machines' answers are about, and whose member list to believe. Pure. */
 
-import type { Announcement, Report, ReportedMember } from "#wire/signed/messages.ts";
+import type { Announcement, Report, ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isReplaced } from "../lineage.ts";
 import {
   type ClusterMembers,

@@ -1,7 +1,7 @@
 /** Finds the settings and versions that should be equal on all machines, but are not. Pure. */
 
+import { createFinding, describeMachines, type Finding, findCauses } from "#discovery-api/health/finding.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { createFinding, describeMachines, type Finding, findCauses } from "#wire/health/finding.ts";
 import type { MachineStatus } from "../machine-status.ts";
 
 type Machine = Pick<MachineStatus, "name" | "data" | "member" | "programVersion" | "settings" | "version">;

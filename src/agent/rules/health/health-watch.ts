@@ -3,18 +3,22 @@
  * docs/internals/upkeep.md, "Reports", explains the rules.
  */
 
-import { countReportedVoters, type ReportContent, type ReportFacts } from "#client/signed/next-report.ts";
-import { formatProblem, type Problem } from "#lib/errors.ts";
-import { isMajority } from "#lib/quorum.ts";
-import { judgeMember, type MemberEvidence } from "#wire/health/member-health.ts";
+import {
+  countReportedVoters,
+  type ReportContent,
+  type ReportFacts,
+} from "#discovery-api/client/signed/next-report.ts";
+import { judgeMember, type MemberEvidence } from "#discovery-api/health/member-health.ts";
 import {
   type Health,
   hasSameMembers,
   type MemberHealth,
   type ReportedMember,
-} from "#wire/signed/messages.ts";
-import { toReportedText } from "#wire/signed/parse-message.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
+} from "#discovery-api/signed/messages.ts";
+import { toReportedText } from "#discovery-api/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
+import { formatProblem, type Problem } from "#lib/errors.ts";
+import { isMajority } from "#lib/quorum.ts";
 import { type BackupSummary, type MemberBackups, summarizeBackups } from "../backups/summarize-backups.ts";
 
 /** How often the watching member checks the members' health. */

@@ -1,11 +1,11 @@
 /** Turns the agents' answers into the facts that `judgeCluster` needs. Pure. */
 
+import type { ClusterFacts, MachineFacts, MemberFacts } from "#discovery-api/health/facts.ts";
+import type { Cause } from "#discovery-api/health/finding.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { AGENT_SILENT } from "#discovery-api/signed/reported-health.ts";
 import type { Problem } from "#lib/errors.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import type { ClusterFacts, MachineFacts, MemberFacts } from "#wire/health/facts.ts";
-import type { Cause } from "#wire/health/finding.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { AGENT_SILENT } from "#wire/signed/reported-health.ts";
 import { isReplaced } from "../lineage.ts";
 import { BOTH_JOIN_URLS, isServing, toMemberEvidence } from "../machine-status.ts";
 import { type AnsweringMachine, describeSilence, type SilentMember } from "../machine-survey.ts";

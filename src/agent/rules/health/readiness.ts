@@ -1,8 +1,8 @@
 /** Decides whether a load balancer should send clients to a machine, and whether one more machine may stop. Pure. */
 
+import { judgeMember, type MemberHealthWord } from "#discovery-api/health/member-health.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { plural } from "#lib/plural.ts";
-import { judgeMember, type MemberHealthWord } from "#wire/health/member-health.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isAtNewAddress } from "../choose-announcement.ts";
 import { isLearnerMachine, type MachineStatus, toMemberEvidence } from "../machine-status.ts";
 import { getOwnCluster } from "./cluster-status.ts";

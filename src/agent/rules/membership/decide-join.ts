@@ -4,11 +4,11 @@ import {
   buildInitialCluster,
   formatMemberValue,
   type InitialCluster,
-} from "#client/registration/initial-cluster.ts";
-import type { Registrant } from "#client/registration/rules.ts";
+} from "#discovery-api/client/registration/initial-cluster.ts";
+import type { Registrant } from "#discovery-api/client/registration/rules.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { toNumericId } from "#wire/proto/member-id.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { formatMemberLabel, listVoters, sharesUrl } from "../members.ts";
 import { type AssessedSurvey, isReachable } from "./liveness.ts";
 import type { Survey } from "./survey.ts";

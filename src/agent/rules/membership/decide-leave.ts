@@ -1,8 +1,8 @@
 /** Chooses the next step of a planned removal (docs/internals/replacement.md, "Leaving and shrinking"). Pure. */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { compareNames, formatMemberLabel, listVoters } from "../members.ts";
 import { findJoiningLearner } from "./decide-join.ts";
 import type { Survey } from "./survey.ts";

@@ -1,6 +1,6 @@
 /** Decides how a running member at a new address corrects the peer URLs in its cluster's member list. Pure. */
 
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import { formatMemberLabel, hasMoved, sharesUrl } from "../members.ts";
 

@@ -1,6 +1,7 @@
 /** Explains why a machine cannot use a cluster's member API. Each cause has its own error code and advice. Pure. */
+
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const LOCAL_URL = /^https?:\/\/(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\]):/;
 export const ADVERTISE_ADVICE = "set --advertise-client-urls on each member to its own address";

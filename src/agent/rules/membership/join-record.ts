@@ -1,6 +1,7 @@
 /** The keys that joining machines keep in the cluster itself. Pure. */
+
+import { REPAIR_CORRUPTION } from "#discovery-api/health/check-space.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import { REPAIR_CORRUPTION } from "#wire/health/check-space.ts";
 
 /** The prefix of all these keys. */
 export const INTERNAL_PREFIX = "/_quorate/";

@@ -1,7 +1,7 @@
 /** Determines from consecutive surveys which members are alive. Missing evidence never counts as silence. Pure. */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isMajority } from "#lib/quorum.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { isServing } from "../machine-status.ts";
 import { listVoters } from "../members.ts";
 import type { Survey } from "./survey.ts";

@@ -1,5 +1,5 @@
 /** One survey of a running cluster, and the operations that a joining machine performs on it. Pure. */
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { MachineStatus } from "../machine-status.ts";
 import type { ClusterVersions } from "./check-version.ts";
 import type { JoinRecord } from "./join-record.ts";

@@ -3,9 +3,9 @@
  * Pure.
  */
 
+import { hasQuotaRoom } from "#discovery-api/health/check-space.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { hasQuotaRoom } from "#wire/health/check-space.ts";
 import type { MemberStatus } from "../machine-status.ts";
 
 /** One voter's report on whether it reaches the learner's peer port. */

@@ -2,10 +2,11 @@
  * Predicts whether the other machines could join the cluster that a recovery is about to start. It runs the checks of a
  * real join, with the chosen machine as the cluster's only voter. Pure.
  */
+
+import { checkProtection, findWeakness } from "#discovery-api/signed/check-protection.ts";
+import { SIDES } from "#discovery-api/signed/protection.ts";
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { checkProtection, findWeakness } from "#wire/signed/check-protection.ts";
-import { SIDES } from "#wire/signed/protection.ts";
 import { checkRevoked } from "../health/compare-settings.ts";
 import type { AnsweringMachine, MachineSurvey } from "../machine-survey.ts";
 import { checkVersion, type ProgramVersion, parseMinor } from "../membership/check-version.ts";

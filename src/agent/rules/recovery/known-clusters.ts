@@ -1,7 +1,7 @@
 /** Collects every cluster that any machine, backup or report knows of, because a recovery must replace them all. Pure. */
 
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isMajority } from "#lib/quorum.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { toContact } from "../contact.ts";
 import {
   comparePositions,

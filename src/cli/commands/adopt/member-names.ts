@@ -5,8 +5,8 @@
 import { isIP } from "node:net";
 import { classifyReach, getUrlHost } from "#cli/doctor/hosts.ts";
 import { normalizeDnsName } from "#discovery/rules/domain-name.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { UsageError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const SEE_GUIDE = "see `quorate docs cluster/adopt a-cluster-that-booted-from-dns`";
 

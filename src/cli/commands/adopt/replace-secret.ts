@@ -12,7 +12,7 @@ import { formatSettings } from "#agent/token/report-cluster.ts";
 import { printNote } from "#cli/support/command.ts";
 import { openAgents } from "#cli/support/open-agents.ts";
 import { surveyAgents } from "#cli/support/survey-agents.ts";
-import type { SignedToken } from "#client/signed/signed-token.ts";
+import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { RefusedError, toProblem, UsageError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

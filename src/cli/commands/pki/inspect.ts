@@ -3,9 +3,9 @@
 import { defineCommand } from "#cli/support/command.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { listCertificateFiles } from "#wire/pki/authority.ts";
-import { countDaysUntil, formatUtcDay } from "#wire/pki/certificate-faults.ts";
-import { type CertificateReport, inspectFile } from "#wire/pki/inspect.ts";
+import { listCertificateFiles } from "#net/pki/authority.ts";
+import { countDaysUntil, formatUtcDay } from "#net/pki/certificate-faults.ts";
+import { type CertificateReport, inspectFile } from "#net/pki/inspect.ts";
 import { DIR } from "./issue.ts";
 
 const FLAGS = {

@@ -8,10 +8,10 @@ import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
 import { duration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
-import { type Authority, getKeyPairFiles, issuePair, openAuthority } from "#wire/pki/authority.ts";
-import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
-import type { KeyPairFiles } from "#wire/pki/key-pair.ts";
-import { readCertificates } from "#wire/pki/key-pair.ts";
+import { type Authority, getKeyPairFiles, issuePair, openAuthority } from "#net/pki/authority.ts";
+import { formatUtcDay } from "#net/pki/certificate-faults.ts";
+import type { KeyPairFiles } from "#net/pki/key-pair.ts";
+import { readCertificates } from "#net/pki/key-pair.ts";
 
 export const DIR = text("directory for the CA and its certificates", "pki", "DIR");
 

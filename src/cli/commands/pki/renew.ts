@@ -8,10 +8,10 @@ import {
   listCertificateFiles,
   openAuthority,
   renewCertificate,
-} from "#wire/pki/authority.ts";
-import { formatUtcDay } from "#wire/pki/certificate-faults.ts";
-import { EXPIRES_SOON_DAYS } from "#wire/pki/expiry.ts";
-import { isSignedBy, readCertificates } from "#wire/pki/key-pair.ts";
+} from "#net/pki/authority.ts";
+import { formatUtcDay } from "#net/pki/certificate-faults.ts";
+import { EXPIRES_SOON_DAYS } from "#net/pki/expiry.ts";
+import { isSignedBy, readCertificates } from "#net/pki/key-pair.ts";
 import { DIR } from "./issue.ts";
 
 const FLAGS = {

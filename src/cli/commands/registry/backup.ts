@@ -9,13 +9,14 @@ import { formatTime } from "#agent/rules/recovery/recovery-request.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
 import { prepareOutput } from "#cli/support/prepare-output.ts";
-import { readSecretFile } from "#client/signed/read-secret-file.ts";
 import { REGISTRY_FILE } from "#discovery/config/serve-flags.ts";
 import { readStoreOptions, STORE_FLAGS } from "#discovery/config/store-flags.ts";
 import { copyBetween } from "#discovery/registry/copy/copy-between.ts";
 import { recordBackup } from "#discovery/registry/record-backup.ts";
 import { collectServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
 import { backUpSqlite, INDEX_JUMP } from "#discovery/registry/sqlite/sqlite-backup.ts";
+import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
 import { destinationFlag, isRemote } from "#lib/flags/backup-flags.ts";
@@ -26,7 +27,6 @@ import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const FLAGS = {
   Backups: {

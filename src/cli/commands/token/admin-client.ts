@@ -6,7 +6,7 @@ import {
   SERVICE_FLAGS,
   type ServiceValues,
 } from "#cli/support/service-flags.ts";
-import type { DiscoveryClient } from "#client/discovery-client.ts";
+import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";

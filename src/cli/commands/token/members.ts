@@ -6,11 +6,11 @@ import {
   SERVICE_FLAGS,
   type ServiceValues,
 } from "#cli/support/service-flags.ts";
-import type { DiscoveryClient } from "#client/discovery-client.ts";
+import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
+import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import type { MemberChange } from "#wire/discovery/token-status.ts";
 import { createAdminClient, print } from "./admin-client.ts";
 
 const FLAGS = { Output: { json: boolean("print JSON") }, ...SERVICE_FLAGS };

@@ -2,11 +2,16 @@
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { NETWORK_FILTERS, PURGE_FILTERS } from "#discovery/rules/admin-parameters.ts";
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
+import {
+  NETWORKS_MAX,
+  type StorageUse,
+  selectNetworks,
+  sumPurgeCounts,
+} from "#discovery-api/messages/admin-api.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
-import { NETWORKS_MAX, type StorageUse, selectNetworks, sumPurgeCounts } from "#wire/discovery/admin-api.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 import { formatEscapedTable } from "./text.ts";
 

@@ -1,11 +1,11 @@
 /** Formats the output of `quorate token` for people. */
 
+import type { TokenDetails, TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { TokenDetails, TokenSummary } from "#wire/discovery/admin-api.ts";
 
 const UNITS = [
   ["d", 86_400_000],

@@ -6,7 +6,7 @@ import {
   AlarmRequest_AlarmAction,
   AlarmResponseSchema,
   Maintenance,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { END_OF_ITEM, field, headerFields, idField } from "../printers/fields.ts";

@@ -1,7 +1,7 @@
 /** `auth …`: enables or disables authentication. Source: etcd `etcdctl/ctlv3/command/auth_command.go`. */
 
-import { Auth } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import { Auth } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { write } from "../output.ts";

@@ -1,9 +1,9 @@
 /** `compaction`: discards the history before a revision. Source: etcd `etcdctl/ctlv3/command/compaction_command.go`. */
 
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";

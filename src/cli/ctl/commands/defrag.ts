@@ -1,9 +1,9 @@
 /** `defrag`: returns free database space to the file system. Source: etcd `etcdctl/ctlv3/command/defrag_command.go`. */
 
+import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { listEndpoints } from "../connection/endpoints.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";

@@ -1,8 +1,8 @@
 /** `del`: removes a key, or a range of keys. Source: etcd `etcdctl/ctlv3/command/del_command.go`. */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { type DeleteRangeRequestSchema, KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { boolean, type FlagValues } from "#lib/flags/flags.ts";
-import { type DeleteRangeRequestSchema, KV } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { parseKeyRange } from "../key-range.ts";

@@ -4,7 +4,7 @@ import {
   DowngradeRequest_DowngradeAction,
   type DowngradeResponse,
   Maintenance,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import type { CtlSession } from "../session.ts";

@@ -2,10 +2,10 @@
 
 import { create } from "@bufbuild/protobuf";
 import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
+import { Election } from "#etcd-api/proto/gen/election_pb.ts";
+import { RangeResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, withShort } from "#lib/flags/flags.ts";
-import { Election } from "#wire/proto/gen/election_pb.ts";
-import { RangeResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";

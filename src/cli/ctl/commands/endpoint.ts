@@ -4,15 +4,15 @@
  */
 
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { KV, Maintenance, type Member } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { formatGoDuration } from "#lib/go/duration.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { KV, Maintenance, type Member } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 import { command } from "../command.ts";
 import { listEndpoints } from "../connection/endpoints.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";

@@ -2,8 +2,6 @@
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { create } from "@bufbuild/protobuf";
-import { boolean, type FlagValues, text, withChoices } from "#lib/flags/flags.ts";
-import { goDecimal } from "#lib/flags/go-values.ts";
 import {
   KV,
   RangeRequest_SortOrder,
@@ -11,7 +9,9 @@ import {
   type RangeRequestSchema,
   type RangeResponse,
   RangeResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { boolean, type FlagValues, text, withChoices } from "#lib/flags/flags.ts";
+import { goDecimal } from "#lib/flags/go-values.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";

@@ -1,15 +1,15 @@
 /** `lease …`: manages leases. Source: etcd `etcdctl/ctlv3/command/lease_command.go`. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { canReopen } from "#etcd-api/client/retry-call.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { Lease, type LeaseKeepAliveResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean } from "#lib/flags/flags.ts";
 import { parseGoDecimal } from "#lib/flags/go-values.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import { canReopen } from "#wire/client/retry-call.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { Lease, type LeaseKeepAliveResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument, rejectArguments } from "../exit.ts";
 import { parseLeaseId } from "../hex-ids.ts";

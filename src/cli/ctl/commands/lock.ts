@@ -1,9 +1,9 @@
 /** `lock`: holds a lock while a program runs, or until it is interrupted. Source: etcd `etcdctl/ctlv3/command/lock_command.go`. */
 
 import { MethodOptions_IdempotencyLevel } from "@bufbuild/protobuf/wkt";
+import { Lock } from "#etcd-api/proto/gen/lock_pb.ts";
 import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
-import { Lock } from "#wire/proto/gen/lock_pb.ts";
 import { command } from "../command.ts";
 import { CtlError, rejectArguments } from "../exit.ts";
 import { holdWithLease } from "../hold-with-lease.ts";

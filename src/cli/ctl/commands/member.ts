@@ -1,11 +1,11 @@
 /** `member …`: manages the cluster's members. Source: etcd `etcdctl/ctlv3/command/member_command.go`. */
 
+import { Cluster, type Member } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { lacksQuorum } from "#etcd-core/cluster/reconfig-check.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
 import { parseUrls } from "#lib/flags/go-url.ts";
-import { Cluster, type Member } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { command } from "../command.ts";
 import { CONSISTENCY, isSerializable } from "../consistency.ts";
 import { CtlError, ExitCode, getSingleArgument, rejectArguments } from "../exit.ts";

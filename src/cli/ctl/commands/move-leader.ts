@@ -1,9 +1,9 @@
 /** `move-leader`: transfers leadership. Source: etcd `etcdctl/ctlv3/command/move_leader_command.go`. */
 
+import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { resolveMemberId } from "../resolve-member.ts";

@@ -2,10 +2,10 @@
 
 import { buffer } from "node:stream/consumers";
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { KV, type PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { encodeRawText } from "#lib/bytes/raw-text.ts";
 import { boolean, type FlagValues, text } from "#lib/flags/flags.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { KV, type PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { rejectArguments } from "../exit.ts";
 import { parseLeaseId } from "../hex-ids.ts";

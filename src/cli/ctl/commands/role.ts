@@ -1,10 +1,10 @@
 /** `role …`: manages roles and their permissions. Source: etcd `etcdctl/ctlv3/command/role_command.go`. */
 
+import { type Permission, Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import { Auth } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getPrefixEnd } from "#etcd-api/proto/key-range.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { type Permission, Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import { Auth } from "#wire/proto/gen/rpc_pb.ts";
-import { getPrefixEnd } from "#wire/proto/key-range.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { parsePermissionRange, RANGE_FLAGS } from "../key-range.ts";

@@ -15,13 +15,13 @@ import { resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
 import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import {
   checkAdvertised,
   checkUnique,
   getOwnPeerUrls,
   parseStaticCluster,
 } from "#node/bootstrap/cluster-checks.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { command } from "../command.ts";
 import { ETCDCTL_DIALECT } from "../command-line/etcdctl-dialect.ts";
 import { CtlError, ExitCode, getSingleArgument, rejectArguments } from "../exit.ts";

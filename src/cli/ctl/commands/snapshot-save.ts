@@ -2,13 +2,13 @@
 
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import type { GrpcCallOptions, GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { syncDescriptor, syncDirectory } from "#lib/files/sync-directory.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { formatProgressBar } from "#lib/terminal/progress-bar.ts";
-import type { GrpcCallOptions, GrpcClient } from "#wire/client/grpc-client.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { Maintenance } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { command } from "../command.ts";
 import { CtlError, ExitCode, failWith, getSingleArgument } from "../exit.ts";
 import { write } from "../output.ts";

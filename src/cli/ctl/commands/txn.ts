@@ -1,10 +1,10 @@
 /** `txn`: reads a transaction from standard input. Source: etcd `etcdctl/ctlv3/command/txn_command.go`. */
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { KV, type RequestOpSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { boolean, type FlagTable, withShort } from "#lib/flags/flags.ts";
 import { resolveFlagValues } from "#lib/flags/parse.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { KV, type RequestOpSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { readCompare } from "../compare.ts";

@@ -1,7 +1,7 @@
 /** `user …`: manages users. Source: etcd `etcdctl/ctlv3/command/user_command.go`. */
 
+import { Auth, type AuthUserListResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { boolean, text } from "#lib/flags/flags.ts";
-import { Auth, type AuthUserListResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { getSingleArgument, rejectArguments } from "../exit.ts";
 import { promptPassword, readCredentials, readNextLine } from "../input.ts";

@@ -1,5 +1,5 @@
 /** `version`: prints the etcdctl version that this tool is compatible with. `quorate version` prints quorate's. */
-import { ETCD_VERSION } from "#wire/proto/etcd-version.ts";
+import { ETCD_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { command } from "../command.ts";
 import { write } from "../output.ts";
 

@@ -1,13 +1,13 @@
 /** `watch`: prints changes to keys as they happen. Source: etcd `etcdctl/ctlv3/command/watch_command.go`. */
 
+import type { GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import type { WatchResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { boolean, type FlagValues, withShort } from "#lib/flags/flags.ts";
 import { goDecimal } from "#lib/flags/go-values.ts";
 import { resolveFlagValues } from "#lib/flags/parse.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import type { GrpcClient } from "#wire/client/grpc-client.ts";
-import type { WatchResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { command } from "../command.ts";
 import { FlagError, readFlags } from "../command-line/etcdctl-dialect.ts";
 import { CtlError, ExitCode, rejectArguments } from "../exit.ts";

@@ -29,8 +29,8 @@ export async function chooseJoinUrl({
   // Most commands have no join URL. Return early, so that they do not have to load the modules that read one.
   if (![discovery, values.secretFile, ...variables].some(Boolean) && !existsSync(MEMBER_ENV_FILE))
     return undefined;
-  const { findJoinUrl } = await import("#client/signed/find-join-url.ts");
-  const { isSigned } = await import("#client/signed/join-url.ts");
+  const { findJoinUrl } = await import("#discovery-api/client/signed/find-join-url.ts");
+  const { isSigned } = await import("#discovery-api/client/signed/join-url.ts");
   const found = findJoinUrl({ ...values, joinUrl: discovery }, environment);
   // Treat any value of QUORATE_JOIN_URL as a join URL, so that a malformed value causes an error instead of a
   // connection to localhost.

@@ -1,10 +1,11 @@
 /** Turns the global flags into a client's options. Source: etcd `etcdctl/ctlv3/command/global.go`. */
+
+import type { GrpcClientOptions } from "#etcd-api/client/grpc-client.ts";
 import { isExpectedError, toProblem, UsageError } from "#lib/errors.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import type { GrpcClientOptions } from "#wire/client/grpc-client.ts";
-import { openTlsFiles, restrictToDomain, withAcceptedName } from "#wire/pki/client-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import { openTlsFiles, restrictToDomain, withAcceptedName } from "#net/pki/client-tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import { CtlError, ExitCode, formatCtlError, rejectArguments } from "../exit.ts";
 import type { CtlInvocation, GlobalValues } from "../global-flags.ts";
 import { promptPassword, readCredentials } from "../input.ts";

@@ -3,9 +3,9 @@
 import { identifyServer } from "#cli/support/identify-server.ts";
 import { describeProbeFailure, ServerProbe } from "#cli/support/server-probe.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
-import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 
 const PROBE_TIMEOUT_MS = 1000;
 const CA_FLAG = "--cacert=FILE";

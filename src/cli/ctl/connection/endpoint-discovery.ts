@@ -1,15 +1,19 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
-import { createTokenService, findDnsToken, type TokenService } from "#client/http/token-service.ts";
-import { readMemberValue } from "#client/registration/initial-cluster.ts";
-import { isSigned } from "#client/signed/join-url.ts";
-import { readV2 } from "#client/v2/requests.ts";
+import {
+  createTokenService,
+  findDnsToken,
+  type TokenService,
+} from "#discovery-api/client/http/token-service.ts";
+import { readMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
+import { isSigned } from "#discovery-api/client/signed/join-url.ts";
+import { readV2 } from "#discovery-api/client/v2/requests.ts";
+import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";
-import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
 import { CtlError, ExitCode, formatCtlError } from "../exit.ts";
 import type { GlobalValues } from "../global-flags.ts";
 

@@ -11,16 +11,16 @@ import {
 import { classifyClientFailure } from "#agent/member/cluster-access.ts";
 import { isSecure } from "#agent/rules/contact.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { createTokenService, withRateLimitRetry } from "#client/http/token-service.ts";
-import { findPreviousJoinUrl } from "#client/signed/find-join-url.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import { createTokenService, withRateLimitRetry } from "#discovery-api/client/http/token-service.ts";
+import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { checkClusterId, WrongClusterError } from "#etcd-api/client/check-cluster-id.ts";
+import { GrpcChannel, type GrpcChannelOptions } from "#etcd-api/client/grpc-channel.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import { checkClusterId, WrongClusterError } from "#wire/client/check-cluster-id.ts";
-import { GrpcChannel, type GrpcChannelOptions } from "#wire/client/grpc-channel.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import type { CtlInvocation } from "../global-flags.ts";
 
 /** Unless `--command-timeout` is set, a command waits this long for a new cluster to form. */

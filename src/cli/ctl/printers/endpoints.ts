@@ -1,16 +1,16 @@
 /** The formats of the `endpoint` commands, which have a row for each endpoint. */
 
-import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { toGoJsonString } from "#lib/go/json.ts";
-import { goQuote } from "#lib/go/quote.ts";
-import { toNumber } from "#wire/proto/codec.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import {
   type HashKVResponse,
   HashKVResponseSchema,
   type StatusResponse,
   StatusResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { END_OF_ITEM, field, headerFields } from "./fields.ts";
 import type { Formats } from "./formats.ts";
 import { jsonList, jsonMessage, jsonObject } from "./json.ts";

@@ -1,8 +1,8 @@
 /** One field per line: `"Name" : value`. Source: etcd `etcdctl/ctlv3/command/printer_fields.go`. Pure. */
 
+import type { ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
 import { type OutputStyle, printsAs36 } from "./output-style.ts";
 
 /** Finished text, or a function for text that depends on the style. */

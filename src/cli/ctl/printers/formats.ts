@@ -1,7 +1,7 @@
 /** The formats of `--write-out`. Each result supports some of them. Source: etcd `etcdctl/ctlv3/command/printer.go`. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { goQuote } from "#lib/go/quote.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
 import { CtlError, ExitCode } from "../exit.ts";
 import { type FieldLine, type HeaderResponse, headerFields } from "./fields.ts";
 import { jsonMessage } from "./json.ts";

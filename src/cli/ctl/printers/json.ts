@@ -5,8 +5,8 @@
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { isReflectList, isReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
+import { ResponseHeaderSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { ResponseHeaderSchema } from "#wire/proto/gen/rpc_pb.ts";
 import type { HeaderResponse } from "./fields.ts";
 
 /** The values are already encoded as JSON. */

@@ -1,15 +1,15 @@
 /** The formats of responses with keys and values. With `--hex`, the simple format prints bytes as `\x66\x6f\x6f`. */
 
-import { decodeRawText } from "#lib/bytes/raw-text.ts";
-import { toGoJsonString } from "#lib/go/json.ts";
-import { Event_EventType, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { Event_EventType, EventSchema, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   KV,
   type RangeResponse,
   ResponseHeaderSchema,
   type ResponseOp,
   Watch,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeRawText } from "#lib/bytes/raw-text.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
 import { bytesField, type FieldLine, field, headerFields, idField } from "./fields.ts";
 import { type Formats, responseFormats } from "./formats.ts";
 import { jsonList, jsonMessage, jsonObject } from "./json.ts";

@@ -1,15 +1,15 @@
 /** The formats of the responses of the member API. */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { toGoJsonString } from "#lib/go/json.ts";
-import { goQuote } from "#lib/go/quote.ts";
 import {
   Cluster,
   type Member,
   type MemberAddResponse,
   type MemberListResponse,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { toGoJsonString } from "#lib/go/json.ts";
+import { goQuote } from "#lib/go/quote.ts";
 import { END_OF_ITEM, field, type HeaderResponse, headerFields, idField } from "./fields.ts";
 import { type Formats, responseFormats } from "./formats.ts";
 import { jsonList, jsonMessage, jsonObject } from "./json.ts";

@@ -1,10 +1,10 @@
 /** Checks the certificate that a server presents. */
 
-import type { PresentedCertificate } from "#wire/client/probe-connection.ts";
-import { needsRenewal } from "#wire/health/check-machines.ts";
-import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
-import { formatDistinguishedName } from "#wire/pki/key-pair.ts";
-import { isUnknownAuthority } from "#wire/pki/tls-error.ts";
+import { needsRenewal } from "#discovery-api/health/check-machines.ts";
+import type { PresentedCertificate } from "#net/client/probe-connection.ts";
+import { findCertificateFaults } from "#net/pki/certificate-faults.ts";
+import { formatDistinguishedName } from "#net/pki/key-pair.ts";
+import { isUnknownAuthority } from "#net/pki/tls-error.ts";
 import { error, type Finding } from "../finding.ts";
 
 export interface CertificateInput {

@@ -1,5 +1,9 @@
 /** Checks that resolvers can find a discovery service's zone. Pure. */
-import { formatDelegationRecords, listAddresslessServers, type ServedZone } from "#wire/discovery/about.ts";
+import {
+  formatDelegationRecords,
+  listAddresslessServers,
+  type ServedZone,
+} from "#discovery-api/messages/about.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import { formatNameServer, type ObservedZone } from "./zone.ts";
 

@@ -1,5 +1,5 @@
 /** Checks whether a data directory is usable and its disk is fast enough. */
-import { formatId } from "#wire/proto/member-id.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import { error, type Finding, type ReportSection, warning } from "../finding.ts";
 

@@ -1,8 +1,8 @@
 /** Finds the reasons why `--discovery-srv` cannot form a cluster. Pure. */
 
+import { EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
-import { EXPIRING_TXT } from "#wire/discovery/protocol.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { describeExpiringNames, describeUnknownDomain, findTokenDomain } from "./token-names.ts";

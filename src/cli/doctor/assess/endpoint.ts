@@ -1,8 +1,8 @@
 /** Explains why a member does not respond at its client URL. */
 
 import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-probe.ts";
-import type { Member } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { Member } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { EndpointFacts } from "../collect/health.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";

@@ -2,8 +2,8 @@
 
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { plural } from "#lib/plural.ts";
-import { findCertificateFaults } from "#wire/pki/certificate-faults.ts";
-import { formatDistinguishedName, isSignedBy } from "#wire/pki/key-pair.ts";
+import { findCertificateFaults } from "#net/pki/certificate-faults.ts";
+import { formatDistinguishedName, isSignedBy } from "#net/pki/key-pair.ts";
 import type { OwnCertificate } from "../dry-run/files.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import { assessReach, getUrlHost, parseListedMembers } from "../hosts.ts";

@@ -2,7 +2,7 @@
 
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
-import { chooseProxyLikeGo } from "#wire/client/choose-proxy.ts";
+import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
 import type { DiskFacts } from "../collect/disk.ts";
 import { computeListedClusterId } from "../dry-run/bootstrap.ts";
 import type { InspectedLaunch } from "../files/launch.ts";

@@ -3,15 +3,15 @@
 import { create } from "@bufbuild/protobuf";
 import { formatMemberLabel, sharesUrl } from "#agent/rules/members.ts";
 import { JOIN_RECORD_KEY, type JoinRecord } from "#agent/rules/membership/join-record.ts";
+import type { ClusterFacts, MemberFacts } from "#discovery-api/health/facts.ts";
+import { judgeCluster, type Verdict } from "#discovery-api/health/judge-cluster.ts";
+import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#discovery-api/health/thresholds.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { type Member, MemberSchema, type StatusResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { plural } from "#lib/plural.ts";
-import type { ClusterFacts, MemberFacts } from "#wire/health/facts.ts";
-import { judgeCluster, type Verdict } from "#wire/health/judge-cluster.ts";
-import { LEADER_CHANGES_MIN, LEADER_CHANGES_PER_HOUR_MAX } from "#wire/health/thresholds.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { type Member, MemberSchema, type StatusResponse } from "#wire/proto/gen/rpc_pb.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { EndpointFacts, HealthFacts } from "../collect/health.ts";
 import {
   assessSize,

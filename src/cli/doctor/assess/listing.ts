@@ -1,9 +1,9 @@
 /** Compares the members that a token lists with its running cluster. Pure. */
 
 import { formatMemberLabel, listVoters, sharesUrl } from "#agent/rules/members.ts";
+import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { plural } from "#lib/plural.ts";
-import { formatId, withHexId } from "#wire/proto/member-id.ts";
 import { error, type Finding, warning } from "../finding.ts";
 
 export interface TokenListing {

@@ -1,12 +1,12 @@
 /** Assesses a discovery service as its users reach it: certificate, health, protocols and exposed endpoints. */
 
 import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-probe.ts";
-import { excerpt } from "#client/http/excerpt.ts";
-import type { HttpResponse } from "#wire/client/http-client.ts";
-import type { PresentedCertificate, ProbeResult } from "#wire/client/probe-connection.ts";
-import type { About } from "#wire/discovery/about.ts";
-import { NO_CHALLENGE } from "#wire/discovery/protocol.ts";
-import { formatUtcDay, isRenewalOverdue } from "#wire/pki/certificate-faults.ts";
+import { excerpt } from "#discovery-api/client/http/excerpt.ts";
+import type { About } from "#discovery-api/messages/about.ts";
+import { NO_CHALLENGE } from "#discovery-api/messages/protocol.ts";
+import type { HttpResponse } from "#net/client/http-client.ts";
+import type { PresentedCertificate, ProbeResult } from "#net/client/probe-connection.ts";
+import { formatUtcDay, isRenewalOverdue } from "#net/pki/certificate-faults.ts";
 import { error, type Finding, type ReportSection, unchecked, warning } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { isLoopback } from "../hosts.ts";

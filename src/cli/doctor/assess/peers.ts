@@ -1,10 +1,10 @@
 /** Finds the problems between members: connectivity, cluster IDs, versions, clocks and latency. */
 
 import { describeProbeFailure, type ProbeFailure } from "#cli/support/server-probe.ts";
+import { checkClocks, checkVersions } from "#discovery-api/health/check-machines.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { Metadata } from "#etcd-api/proto/metadata.ts";
 import { plural } from "#lib/plural.ts";
-import { checkClocks, checkVersions } from "#wire/health/check-machines.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { Metadata } from "#wire/proto/metadata.ts";
 import type { PeerFacts, PeerInfo } from "../collect/peers.ts";
 import { describeResponding, error, type Finding, type ReportSection, toDoctorFinding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";

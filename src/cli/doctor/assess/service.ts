@@ -1,5 +1,5 @@
 /** Reports a discovery service that cannot store registrations, or that has rejected some. Pure. */
-import type { StatusRefusal } from "#wire/discovery/token-status.ts";
+import type { StatusRefusal } from "#discovery-api/messages/token-status.ts";
 import { error, type Finding, unchecked, warning } from "../finding.ts";
 import type { TokenListing } from "./listing.ts";
 

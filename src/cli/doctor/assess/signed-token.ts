@@ -1,13 +1,13 @@
 /** Finds the reasons why machines cannot found or join a cluster with a signed token. */
 
-import { formatMemberValue } from "#client/registration/initial-cluster.ts";
-import type { VerifiedState } from "#client/signed/verify-state.ts";
+import { formatMemberValue } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import { isLive } from "#discovery-api/signed/messages.ts";
+import { judgeReport, type ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { type Problem, RefusedError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
 import { plural } from "#lib/plural.ts";
 import { isMajority } from "#lib/quorum.ts";
-import { isLive } from "#wire/signed/messages.ts";
-import { judgeReport, type ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { assessSize, error, type Finding, type ReportSection, toErrorFinding } from "../finding.ts";
 import { ADOPT_AGAIN } from "./listing.ts";
 import { assessTokenService, type ServiceFacts } from "./service.ts";

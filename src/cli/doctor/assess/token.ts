@@ -1,6 +1,6 @@
 /** Finds the reasons why a discovery token cannot form a cluster. Pure. */
 
-import { buildInitialCluster } from "#client/registration/initial-cluster.ts";
+import { buildInitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import {

@@ -5,9 +5,9 @@
 import type { MachineHints } from "#agent/api/find-machines.ts";
 import { assessCluster } from "#agent/rules/health/assess-cluster.ts";
 import type { MachineSurvey } from "#agent/rules/machine-survey.ts";
+import type { Finding } from "#discovery-api/health/finding.ts";
+import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import type { Problem } from "#lib/errors.ts";
-import type { Finding } from "#wire/health/finding.ts";
-import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import { type ReportSection, toDoctorFinding, unchecked } from "../finding.ts";
 
 export type AgentFacts =

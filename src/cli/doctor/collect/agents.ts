@@ -2,7 +2,7 @@
 
 import { findMachines, readHints } from "#agent/api/find-machines.ts";
 import type { AgentNetwork } from "#agent/machine.ts";
-import type { VerifiedState } from "#client/signed/verify-state.ts";
+import type { VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import type { AgentFacts } from "../assess/verdict.ts";
 import { requireExpectedError } from "../node-messages.ts";
 

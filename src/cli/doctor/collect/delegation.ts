@@ -1,6 +1,7 @@
 /** Follows the delegation of a discovery service's zone. */
+
+import type { ServedZone } from "#discovery-api/messages/about.ts";
 import { describeLookupFailure } from "#lib/resolver.ts";
-import type { ServedZone } from "#wire/discovery/about.ts";
 import type { DelegationFacts } from "../assess/delegation.ts";
 import { openTimedResolver, queryOverTcp, queryServer, resolveHost } from "../dns-query.ts";
 import { hasAuthority, queryZone } from "./zone.ts";

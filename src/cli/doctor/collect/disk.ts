@@ -12,17 +12,16 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { getAgentLockPath } from "#agent/member/data/data-location.ts";
+import { decodeMetadata, type Metadata } from "#etcd-api/proto/metadata.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { decodeContext } from "#etcd-core/members/member-json.ts";
 import { listSegments, readRecords, selectSegments } from "#etcd-core/wal/log-reader.ts";
 import { RecordType } from "#etcd-core/wal/record.ts";
-
 import { getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import type { ConfChange } from "#raft/conf.ts";
 import { decodeConfChangeEntry } from "#raft/conf-entry.ts";
 import { decodeEntry } from "#raft/raftpb.ts";
-import { decodeMetadata, type Metadata } from "#wire/proto/metadata.ts";
 import type { AdvertisedMember } from "../hosts.ts";
 import { requireExpectedError } from "../node-messages.ts";
 

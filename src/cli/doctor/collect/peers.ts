@@ -1,14 +1,14 @@
 /** Queries members at their peer URLs for their cluster, version and clock. */
 
 import type { ServerProbe } from "#cli/support/server-probe.ts";
-import { excerpt } from "#client/http/excerpt.ts";
+import { excerpt } from "#discovery-api/client/http/excerpt.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
+import { type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
+import { ConnectionPool } from "#net/client/http-request.ts";
+import type { ProbeResult } from "#net/client/probe-connection.ts";
+import { describeTlsError } from "#net/pki/tls-error.ts";
 import { getMembers, getVersion, type RemoteCluster } from "#node/peer/cluster-http.ts";
-import { type MemberRequestOptions, requestMember } from "#wire/client/http-client.ts";
-import { ConnectionPool } from "#wire/client/http-request.ts";
-import type { ProbeResult } from "#wire/client/probe-connection.ts";
-import { describeTlsError } from "#wire/pki/tls-error.ts";
 import { getTextAt } from "../files/yaml-values.ts";
 
 export interface PeerAddress {

@@ -3,13 +3,18 @@
  * offer neither.
  */
 
-import { findDnsToken, requestStatus, send, type TokenService } from "#client/http/token-service.ts";
+import {
+  findDnsToken,
+  requestStatus,
+  send,
+  type TokenService,
+} from "#discovery-api/client/http/token-service.ts";
+import { TOKEN_STATUS } from "#discovery-api/messages/response-schemas.ts";
+import type { StatusRefusal, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { matchesSchema } from "#lib/schema.ts";
-import { UnreachableError } from "#wire/client/unreachable-error.ts";
-import { ZonedUrl } from "#wire/client/zoned-url.ts";
-import { TOKEN_STATUS } from "#wire/discovery/response-schemas.ts";
-import type { StatusRefusal, TokenStatus } from "#wire/discovery/token-status.ts";
-import { computeMemberId, formatId } from "#wire/proto/member-id.ts";
+import { UnreachableError } from "#net/client/unreachable-error.ts";
+import { ZonedUrl } from "#net/client/zoned-url.ts";
 import type { ServiceFacts } from "../assess/service.ts";
 import type { DnsTokenFacts } from "../assess/token.ts";
 import { resolveHost } from "../dns-query.ts";

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import { NO_TLS, type TlsFiles } from "#wire/pki/tls.ts";
+import { NO_TLS, type TlsFiles } from "#net/pki/tls.ts";
 import { chooseTls } from "../choose-tls.ts";
 import type { DiagnoseOptions } from "../diagnose-cluster.ts";
 import type { InspectedLaunch } from "../files/launch.ts";

@@ -1,5 +1,6 @@
 /** Runs the checks that the node makes at its first start. None of them registers or writes anything. */
 
+import { computeClusterId, computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { systemResolver } from "#lib/resolver.ts";
@@ -8,7 +9,6 @@ import { checkAdvertised, checkUnique, parseStaticCluster } from "#node/bootstra
 import { matchMembers } from "#node/bootstrap/join-existing.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
-import { computeClusterId, computeMemberId, formatId } from "#wire/proto/member-id.ts";
 import { error, type Finding } from "../finding.ts";
 import type { FindingCode } from "../finding-code.ts";
 import { parseListedMembers } from "../hosts.ts";

@@ -2,10 +2,10 @@
 
 import { accessSync, constants } from "node:fs";
 import type { AgentTokenSettings } from "#agent/member/settings/agent-settings.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { readSecretFile } from "#client/signed/read-secret-file.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts";
+import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { getErrorCode } from "#lib/errors.ts";
-import type { TokenKey } from "#wire/signed/token-key.ts";
 import type { InspectedLaunch } from "../files/launch.ts";
 import { type Finding, toErrorFinding, unchecked } from "../finding.ts";
 import { requireExpectedError } from "../node-messages.ts";

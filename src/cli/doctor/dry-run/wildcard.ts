@@ -3,8 +3,8 @@
  * reverse DNS name of the connecting address.
  */
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import { parseAlternativeNames } from "#wire/pki/certificate-names.ts";
-import { checkRemoteHost } from "#wire/pki/remote-host.ts";
+import { parseAlternativeNames } from "#net/pki/certificate-names.ts";
+import { checkRemoteHost } from "#net/pki/remote-host.ts";
 import { resolveHost } from "../dns-query.ts";
 import { error, type Finding, unchecked } from "../finding.ts";
 import { getUrlHost } from "../hosts.ts";

@@ -13,8 +13,8 @@ import {
 } from "#discovery/rules/activity.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
-import { type Bars, type Chart, chart } from "#wire/web/chart.ts";
-import type { Markup } from "#wire/web/components.ts";
+import { type Bars, type Chart, chart } from "#net/web/chart.ts";
+import type { Markup } from "#net/web/components.ts";
 import { formatShortDuration, renderDate } from "./time-text.ts";
 
 /** The maximum number of outages in the list. Earlier outages appear only in the charts. */

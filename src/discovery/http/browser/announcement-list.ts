@@ -3,9 +3,9 @@
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listAnnouncements } from "#discovery/rules/signed/stored-messages.ts";
+import type { Announcement } from "#discovery-api/signed/messages.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
-import { badge, type Markup } from "#wire/web/components.ts";
+import { badge, type Markup } from "#net/web/components.ts";
 import { renderTimeAgo } from "./time-text.ts";
 
 /** Longer URLs are truncated. `?status` returns them in full. */

@@ -24,12 +24,12 @@ import {
 } from "#discovery/rules/signed/current-members.ts";
 import { getStoredDescriptor } from "#discovery/rules/signed/stored-messages.ts";
 import { listTokenWarnings, ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
+import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
+import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { truncate } from "#lib/truncate.ts";
-import { describeRoles } from "#wire/discovery/describe-roles.ts";
-import type { ReportedVerdict } from "#wire/signed/reported-health.ts";
 import {
   badge,
   banner,
@@ -39,9 +39,9 @@ import {
   type Tone,
   tabs,
   verdict,
-} from "#wire/web/components.ts";
-import type { PageContent } from "#wire/web/page.ts";
-import { sortByName } from "#wire/web/sort-by-name.ts";
+} from "#net/web/components.ts";
+import type { PageContent } from "#net/web/page.ts";
+import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
 import { renderStartSection, renderUseSection } from "./command-sections.ts";
 import {

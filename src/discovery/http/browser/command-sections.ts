@@ -5,7 +5,7 @@ import { hasRegistered, isDnsToken, isSealed, type TokenCluster } from "#discove
 import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#wire/web/components.ts";
+import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#net/web/components.ts";
 import { listKnownMembers } from "./planned-members.ts";
 import { formatCheckCommands } from "./shell-commands.ts";
 import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";

@@ -3,17 +3,17 @@
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
-import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { truncate } from "#lib/truncate.ts";
-import type { HealthCode } from "#wire/health/finding.ts";
+import type { HealthCode } from "#discovery-api/health/finding.ts";
 import {
   findExpiry,
   getMemberCondition,
   listErrors,
   type MemberCondition,
   type ReportedVerdict,
-} from "#wire/signed/reported-health.ts";
-import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#wire/web/components.ts";
+} from "#discovery-api/signed/reported-health.ts";
+import { formatHumanBytes } from "#lib/go/human-bytes.ts";
+import { truncate } from "#lib/truncate.ts";
+import { badge, banner, formatMessageHtml, type Markup, type Tone } from "#net/web/components.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 /** The maximum number of problems in the banner. `?status` returns all of them. */

@@ -6,8 +6,8 @@ import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { banner, copyable, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
-import type { PageContent } from "#wire/web/page.ts";
+import { banner, copyable, formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
+import type { PageContent } from "#net/web/page.ts";
 import { ParameterError } from "../parameters.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 

@@ -1,11 +1,11 @@
 /** The forms with which the owner of a DNS token edits its members, and the page that shows the result. */
 import { html } from "hono/html";
 import { listRegisteredVoters, type TokenCluster } from "#discovery/rules/cluster.ts";
-import { DNS_TOKEN_TTL_SECONDS } from "#wire/discovery/protocol.ts";
-import type { MemberChange } from "#wire/discovery/token-status.ts";
-import { formatMessageHtml, type Markup, tabs, verdict } from "#wire/web/components.ts";
-import type { PageContent } from "#wire/web/page.ts";
-import { sortByName } from "#wire/web/sort-by-name.ts";
+import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
+import type { MemberChange } from "#discovery-api/messages/token-status.ts";
+import { formatMessageHtml, type Markup, tabs, verdict } from "#net/web/components.ts";
+import type { PageContent } from "#net/web/page.ts";
+import { sortByName } from "#net/web/sort-by-name.ts";
 import type { CommandContext } from "./start-commands.ts";
 
 /**

@@ -4,14 +4,14 @@ import { html, raw } from "hono/html";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
 import type { Discovery } from "#discovery/service/service.ts";
+import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
 import { cacheResult } from "#lib/limits/cache-result.ts";
-import type { MemberChange } from "#wire/discovery/token-status.ts";
-import { readAssets } from "#wire/web/assets.ts";
-import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#wire/web/components.ts";
-import { EventStreams } from "#wire/web/event-stream.ts";
-import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
+import { readAssets } from "#net/web/assets.ts";
+import { banner, copyable, formatMessageHtml, type Markup, seeOther, verdict } from "#net/web/components.ts";
+import { EventStreams } from "#net/web/event-stream.ts";
+import { LazyDocumentation } from "#net/web/lazy-documentation.ts";
 import {
   errorPage,
   getRelativeRoot,
@@ -20,7 +20,7 @@ import {
   type Page,
   type PageContent,
   renderPageResponse,
-} from "#wire/web/page.ts";
+} from "#net/web/page.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "../context.ts";
 import type { HealthCheck } from "../monitoring.ts";
 import { getDiscoveryUrl } from "../paths.ts";

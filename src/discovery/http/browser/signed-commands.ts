@@ -4,10 +4,10 @@ import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listCurrentMembers } from "#discovery/rules/signed/current-members.ts";
 import { listProtection } from "#discovery/rules/signed/list-protection.ts";
+import { SIDES, type Side } from "#discovery-api/signed/protection.ts";
 import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { SIDES, type Side } from "#wire/signed/protection.ts";
-import { copyable, type Markup } from "#wire/web/components.ts";
+import { copyable, type Markup } from "#net/web/components.ts";
 import { type CommandContext, formatQuorateCommand, isLocalService } from "./start-commands.ts";
 
 const URL_FLAGS: Readonly<Record<Side, readonly string[]>> = {

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import { plural } from "#lib/plural.ts";
-import type { Markup } from "#wire/web/components.ts";
+import type { Markup } from "#net/web/components.ts";
 
 const UNITS = [
   ["day", 86_400_000],

@@ -13,8 +13,8 @@ import { hashToken } from "#discovery/rules/hash-token.ts";
 import { extendCluster } from "#discovery/rules/lifetime.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
-import { banner, seeOther } from "#wire/web/components.ts";
-import { errorPage, notFoundPage } from "#wire/web/page.ts";
+import { banner, seeOther } from "#net/web/components.ts";
+import { errorPage, notFoundPage } from "#net/web/page.ts";
 import { type App, type HttpContext, type HttpEnv, type HttpHandler, type HttpServices } from "../context.ts";
 import { toV2Rejection } from "../error-response.ts";
 import {

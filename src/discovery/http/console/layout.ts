@@ -1,12 +1,12 @@
 /** The header and the styles that all pages of the console share. */
-import { FORM_HEADERS, signOutForm } from "#wire/web/components.ts";
+import { FORM_HEADERS, signOutForm } from "#net/web/components.ts";
 import {
   getRelativeRoot,
   type Link,
   type Page,
   type PageContent,
   renderPageResponse,
-} from "#wire/web/page.ts";
+} from "#net/web/page.ts";
 import type { HttpContext, HttpEnv } from "../context.ts";
 
 const LINKS: readonly Link[] = [

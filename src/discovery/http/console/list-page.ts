@@ -9,11 +9,11 @@ import {
   hasFoundingEnded,
   listCurrentVoters,
 } from "#discovery/rules/signed/current-members.ts";
+import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import { describeRoles } from "#wire/discovery/describe-roles.ts";
-import { badge, banner, type Markup } from "#wire/web/components.ts";
-import type { PageContent } from "#wire/web/page.ts";
+import { badge, banner, type Markup } from "#net/web/components.ts";
+import type { PageContent } from "#net/web/page.ts";
 import { formatCount } from "../browser/activity-view.ts";
 import { getHealthBadgeText } from "../browser/health-view.ts";
 import { renderTimeAgo } from "../browser/time-text.ts";

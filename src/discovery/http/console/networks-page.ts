@@ -5,10 +5,6 @@ import { NETWORK_FILTERS, PURGE_FILTERS, withoutDefault } from "#discovery/rules
 import { PERMANENT_DELETION_RISK } from "#discovery/rules/lifetime.ts";
 import type { PurgeQuery } from "#discovery/rules/purge.ts";
 import type { Caller } from "#discovery/rules/requests.ts";
-import { formatBinarySize } from "#lib/bytes/binary-size.ts";
-import { getErrorMessage, hasCode } from "#lib/errors.ts";
-import { integer } from "#lib/flags/flags.ts";
-import { plural } from "#lib/plural.ts";
 import {
   addPurgeCounts,
   NETWORKS_MAX,
@@ -16,9 +12,13 @@ import {
   type StorageUse,
   selectNetworks,
   sumPurgeCounts,
-} from "#wire/discovery/admin-api.ts";
-import { banner, formatMessageHtml, type Markup, seeOther } from "#wire/web/components.ts";
-import { getRelativeRoot, type Page, type PageContent } from "#wire/web/page.ts";
+} from "#discovery-api/messages/admin-api.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
+import { getErrorMessage, hasCode } from "#lib/errors.ts";
+import { integer } from "#lib/flags/flags.ts";
+import { plural } from "#lib/plural.ts";
+import { banner, formatMessageHtml, type Markup, seeOther } from "#net/web/components.ts";
+import { getRelativeRoot, type Page, type PageContent } from "#net/web/page.ts";
 import { formatShortDuration } from "../browser/time-text.ts";
 import type { HttpContext, HttpHandler, HttpServices } from "../context.ts";
 import { defineFromFlags, getFormParameters, getQueryParameters, parseParameters } from "../parameters.ts";

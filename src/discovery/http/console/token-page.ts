@@ -15,13 +15,13 @@ import {
   hasReported,
   listCurrentMembers,
 } from "#discovery/rules/signed/current-members.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncate } from "#lib/truncate.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { banner, formatMessageHtml, type Markup, verdict } from "#wire/web/components.ts";
-import type { PageContent } from "#wire/web/page.ts";
-import { sortByName } from "#wire/web/sort-by-name.ts";
+import { banner, formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
+import type { PageContent } from "#net/web/page.ts";
+import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
 import { renderDate } from "../browser/time-text.ts";

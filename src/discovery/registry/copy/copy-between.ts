@@ -1,9 +1,9 @@
 /** Opens the two ends of a copy, and closes them afterwards. */
 
 import { describeStore, type EtcdStoreOptions } from "#discovery/config/store-flags.ts";
+import type { Keyspace } from "#etcd-api/client/keyspace.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import type { Keyspace } from "#wire/etcd/keyspace.ts";
 import { connectStore, type StoreUse } from "../etcd/connect-store.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { type CopyOptions, copyRegistry, type Inventory } from "./copy-registry.ts";

@@ -3,10 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { HOURS_MAX } from "#discovery/rules/activity.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
-import { RefusedError } from "#lib/errors.ts";
-import { parseJsonObject } from "#lib/json-object.ts";
-import { plural } from "#lib/plural.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import {
   type Keyspace,
   prefixSpan,
@@ -16,7 +13,10 @@ import {
   type TxnCondition,
   type TxnOperation,
   type TxnResult,
-} from "#wire/etcd/keyspace.ts";
+} from "#etcd-api/client/keyspace.ts";
+import { RefusedError } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { plural } from "#lib/plural.ts";
 import { Layout } from "../etcd/layout.ts";
 import { parseMeta, type RegistryMeta } from "../etcd/meta.ts";
 import { scanTokens } from "../etcd/scan.ts";

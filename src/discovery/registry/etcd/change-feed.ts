@@ -1,9 +1,10 @@
 /**
  * The single watch of a front end. It delivers every change once and in order, including the front end's own changes.
  */
+
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import type { KeyEvent } from "#etcd-api/client/keyspace.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { KeyEvent } from "#wire/etcd/keyspace.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
 

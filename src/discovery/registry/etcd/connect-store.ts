@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { describeStore, type EtcdStoreOptions } from "#discovery/config/store-flags.ts";
+import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
+import { EtcdError, listFailures } from "#etcd-api/client/etcd-error.ts";
+import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
+import { type Keyspace, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
+import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
 import { EnvironmentError, getErrorMessage } from "#lib/errors.ts";
-import { resolveClientUrls } from "#wire/client/resolve-client-urls.ts";
-import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdError, listFailures } from "#wire/etcd/etcd-error.ts";
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import { type Keyspace, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
-import { openClientTls, restrictToDomain } from "#wire/pki/client-tls.ts";
+import { openClientTls, restrictToDomain } from "#net/pki/client-tls.ts";
 import { StoreError } from "../store.ts";
 
 /**

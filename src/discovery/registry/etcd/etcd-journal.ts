@@ -7,8 +7,8 @@
  */
 import type { Token } from "#discovery/rules/cluster.ts";
 import type { PublishedCluster } from "#discovery/rules/dns-records.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import type { TxnOperation } from "#wire/etcd/keyspace.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import type { TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { SILENCE_MS_MAX } from "../front-ends.ts";
 import {
   countSkippedSerials,

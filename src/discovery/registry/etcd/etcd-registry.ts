@@ -15,11 +15,11 @@ import {
 } from "#discovery/rules/cluster.ts";
 import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
+import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#etcd-api/client/keyspace.ts";
 import { must } from "#lib/assert.ts";
 import { hasCode } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#wire/etcd/keyspace.ts";
 import { ChangeListeners } from "../change-listeners.ts";
 import type { FrontEnds } from "../front-ends.ts";
 import type { RegistryVersion } from "../journal.ts";

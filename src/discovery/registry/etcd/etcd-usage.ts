@@ -1,6 +1,6 @@
 /** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
 import { computeFootprint } from "#discovery/rules/footprint.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { StoreError, type StoreStats } from "../store.ts";
 import { HealthTally, type History, NetworkSums, predictHealth, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";

@@ -3,7 +3,7 @@
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
-import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#wire/etcd/keyspace.ts";
+import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
 import type { TokenRecord } from "./token-record.ts";
 

@@ -2,8 +2,9 @@
  * The key `meta`, with the values that concern the whole registry. They rarely change, and a new registry does not have
  * the key yet.
  */
+
+import type { KeyspacePair } from "#etcd-api/client/keyspace.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { KeyspacePair } from "#wire/etcd/keyspace.ts";
 import { StoreError } from "../store.ts";
 import { BASE_INDEX, FORMAT } from "./token-record.ts";
 

@@ -10,7 +10,7 @@ import type {
   RangeResult,
   TxnCondition,
   TxnOperation,
-} from "#wire/etcd/keyspace.ts";
+} from "#etcd-api/client/keyspace.ts";
 import { rejectOlderToken } from "../older-data.ts";
 import type { ReadEvictable, StatePage } from "../registry.ts";
 import type { Layout } from "./layout.ts";

@@ -2,10 +2,7 @@
 
 import { exponentialBuckets, Registry as MetricRegistry } from "@prometheus-io/client";
 import type { Logger } from "pino";
-import type { ErrorCode } from "#lib/error-codes.ts";
-import { type AdviceOptions, getErrorMessage, hasCode } from "#lib/errors.ts";
-import { Metrics } from "#lib/metrics.ts";
-import { EtcdError, listFailures, OtherClusterError } from "#wire/etcd/etcd-error.ts";
+import { EtcdError, listFailures, OtherClusterError } from "#etcd-api/client/etcd-error.ts";
 import type {
   HeldLock,
   Keyspace,
@@ -14,7 +11,10 @@ import type {
   RangeResult,
   Txn,
   TxnResult,
-} from "#wire/etcd/keyspace.ts";
+} from "#etcd-api/client/keyspace.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { type AdviceOptions, getErrorMessage, hasCode } from "#lib/errors.ts";
+import { Metrics } from "#lib/metrics.ts";
 import { StoreError, UNREACHABLE } from "../store.ts";
 import type { Layout } from "./layout.ts";
 import type { Timers } from "./timers.ts";

@@ -1,7 +1,7 @@
 /** One run of housekeeping. The lock only avoids duplicate work: every write is a compare-and-swap on its token. */
 
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import type { HeldLock, KeyspacePair } from "#wire/etcd/keyspace.ts";
+import type { HeldLock, KeyspacePair } from "#etcd-api/client/keyspace.ts";
 import type { ExpiredTokens } from "../registry.ts";
 import type { Schedule } from "./layout.ts";
 import type { PeerClocks } from "./peer-clocks.ts";

@@ -2,7 +2,7 @@
 import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
-import type { KeyspacePair, RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
+import type { KeyspacePair, RangeQuery, RangeResult } from "#etcd-api/client/keyspace.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
 import { parseRecord, type TokenRecord } from "./token-record.ts";

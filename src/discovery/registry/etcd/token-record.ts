@@ -7,9 +7,9 @@ import * as v from "valibot";
 import type { Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
+import type { Envelope, Purpose } from "#discovery-api/signed/messages.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { matchesSchema, type Schema } from "#lib/schema.ts";
-import type { Envelope, Purpose } from "#wire/signed/messages.ts";
 
 /** Raise this only for a change that older front ends would misread. They then reject the value. */
 export const FORMAT = 1;

@@ -3,8 +3,8 @@
 import type { Token } from "#discovery/rules/cluster.ts";
 import { rejectTakenDomain } from "#discovery/rules/cluster-rules.ts";
 import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
+import type { Txn, TxnCondition, TxnOperation, TxnResult } from "#etcd-api/client/keyspace.ts";
 import { hasCode, toError } from "#lib/errors.ts";
-import type { Txn, TxnCondition, TxnOperation, TxnResult } from "#wire/etcd/keyspace.ts";
 import { type StoreError, UNREACHABLE } from "../store.ts";
 import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";

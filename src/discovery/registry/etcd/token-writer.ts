@@ -14,8 +14,8 @@ import {
 } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import type { TxnCondition } from "#etcd-api/client/keyspace.ts";
 import { hasCode } from "#lib/errors.ts";
-import type { TxnCondition } from "#wire/etcd/keyspace.ts";
 import type { Decide, Decision, Updated } from "../registry.ts";
 import { isOutage, UNREACHABLE } from "../store.ts";
 import { parseMeta } from "./meta.ts";

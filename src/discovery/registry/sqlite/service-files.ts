@@ -6,8 +6,8 @@ import { closeSync, existsSync, globSync, openSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import Database from "better-sqlite3";
 import { ADMIN_KEY_FILE } from "#discovery/config/public-defaults.ts";
-import { writePrivateFile } from "#wire/pki/key-files.ts";
-import { readForeignPkiFile } from "#wire/pki/reloading.ts";
+import { writePrivateFile } from "#net/pki/key-files.ts";
+import { readForeignPkiFile } from "#net/pki/reloading.ts";
 import { checkOnlyTables, checkRegistryFormat } from "./migrations.ts";
 import { withRegistryErrors } from "./sqlite-file.ts";
 

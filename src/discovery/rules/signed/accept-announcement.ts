@@ -2,14 +2,15 @@
  * Keeps each machine's newest announcement. A withdrawal is also kept until it expires, because anybody could otherwise
  * replay the announcement that it withdrew. It is dropped earlier only if a later announcement needs its slot. Pure.
  */
-import { RefusedError } from "#lib/errors.ts";
+
 import {
   ANNOUNCEMENT_TTL_MS,
   ANNOUNCEMENTS_MAX,
   type Announcement,
   type Envelope,
-} from "#wire/signed/messages.ts";
-import { isFault } from "#wire/signed/reported-health.ts";
+} from "#discovery-api/signed/messages.ts";
+import { isFault } from "#discovery-api/signed/reported-health.ts";
+import { RefusedError } from "#lib/errors.ts";
 import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
 import type { RuleOutcome, SignedMoment } from "../cluster-rules.ts";
 import type { Rules } from "../rule-inputs.ts";

@@ -1,7 +1,6 @@
 /** Decides what a verified message does to its token. Like cluster-rules.ts, it throws a RefusedError or returns the new state. */
 
-import { formatDuration } from "#lib/flags/flags.ts";
-import { checkFounderProtection } from "#wire/signed/check-protection.ts";
+import { checkFounderProtection } from "#discovery-api/signed/check-protection.ts";
 import {
   CLOCK_SKEW_MAX_MS,
   type Deletion,
@@ -11,9 +10,10 @@ import {
   type Report,
   type SignedMessage,
   type SignedRegistration,
-} from "#wire/signed/messages.ts";
-import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
-import { isSameFounder, reachesMajority, supersedes } from "#wire/signed/supersedes.ts";
+} from "#discovery-api/signed/messages.ts";
+import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
+import { isSameFounder, reachesMajority, supersedes } from "#discovery-api/signed/supersedes.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
 import {
   isSealed,
   type SignedTokenCluster,

@@ -1,8 +1,9 @@
 /** The current state of a cluster, from its last report, or from its founders if it has not reported. Pure. */
-import { computeClusterId, formatId } from "#wire/proto/member-id.ts";
-import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
-import { isFault, judgeReport, type ReportedVerdict } from "#wire/signed/reported-health.ts";
+
+import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { isFault, judgeReport, type ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
+import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import { hasRegistered, isSealed, listRegisteredVoters, type TokenCluster } from "../cluster.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import {

@@ -1,5 +1,5 @@
 /** Reads the messages that a signed token has stored. They were verified when they arrived. Pure. */
-import { assert } from "#lib/assert.ts";
+
 import {
   type Announcement,
   type Descriptor,
@@ -9,8 +9,9 @@ import {
   type Purpose,
   type Report,
   type SignedMessage,
-} from "#wire/signed/messages.ts";
-import { parseMessage } from "#wire/signed/parse-message.ts";
+} from "#discovery-api/signed/messages.ts";
+import { parseMessage } from "#discovery-api/signed/parse-message.ts";
+import { assert } from "#lib/assert.ts";
 import type { TokenCluster } from "../cluster.ts";
 
 const parsed = new WeakMap<Envelope, SignedMessage>();

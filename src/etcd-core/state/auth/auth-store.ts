@@ -7,14 +7,7 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Backend } from "#etcd-core/storage/backend.ts";
-import { decodeUint64, encodeUint64 } from "#etcd-core/storage/revision-key.ts";
-import { decodeBase64 } from "#lib/bytes/base64.ts";
-import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
-import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
-import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   type Permission,
   Permission_Type,
@@ -22,14 +15,21 @@ import {
   RoleSchema,
   type User,
   UserSchema,
-} from "#wire/proto/gen/auth_pb.ts";
+} from "#etcd-api/proto/gen/auth_pb.ts";
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
+import { decodeUint64, encodeUint64 } from "#etcd-core/storage/revision-key.ts";
+import { decodeBase64 } from "#lib/bytes/base64.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { decodeRawText, encodeRawText } from "#lib/bytes/raw-text.ts";
+import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
 import { type AuthCaller, ROOT_NAME } from "./caller.ts";
 import { appendAndSortLikeGo } from "./go-sort.ts";
 import { isKeyRange, KeyRanges } from "./key-ranges.ts";

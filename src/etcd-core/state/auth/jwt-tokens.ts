@@ -8,10 +8,10 @@ import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { LRUCache } from "lru-cache";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { type AdviceOptions, EnvironmentError, getErrorMessage, UsageError } from "#lib/errors.ts";
 import { wallClock } from "#lib/wall-clock.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { AuthCaller } from "./caller.ts";
 import type { JwtOptions } from "./token-flag.ts";
 

@@ -9,13 +9,13 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
+import { type LeaseCheckpoint, LeaseCheckpointSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
 import { Heap } from "#lib/heap.ts";
 import { type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
-import { type LeaseCheckpoint, LeaseCheckpointSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Lease, type Milliseconds, toLeaseKey } from "./lease.ts";
 
 /** etcd's MaxLeaseTTL, in seconds. A longer TTL is rejected. */

@@ -5,9 +5,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { type PutRequest, RangeRequestSchema, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { type PutRequest, RangeRequestSchema, type TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { readsValues } from "./compare.ts";
 import type { KeySpace } from "./key-space.ts";
 import { RESPONSE_BYTES_MAX } from "./range-size.ts";

@@ -4,11 +4,11 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type Compare, Compare_CompareResult, Compare_CompareTarget } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
 import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { type Compare, Compare_CompareResult, Compare_CompareTarget } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
 import type { KeyHistory, RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { readFields } from "./range.ts";

@@ -5,18 +5,15 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Backend } from "#etcd-core/storage/backend.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   type DeleteRangeResult,
   type PutResult,
   type RangeResult,
   RangeResultSchema,
   type TxnResult,
-} from "#wire/proto/gen/results_pb.ts";
+} from "#etcd-api/proto/gen/results_pb.ts";
 import {
   type CompactionResponse,
   CompactionResponseSchema,
@@ -24,9 +21,12 @@ import {
   type PutRequest,
   type RangeRequest,
   type TxnRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
-import type { KeyRange } from "#wire/proto/key-range.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { KeyRange } from "#etcd-api/proto/key-range.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { Backend } from "#etcd-core/storage/backend.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
 import { Compaction, readFinished, readScheduled, SLICE_DELETES } from "./compaction.ts";
 import { type KeyChange, type KeyLeases, KeyStore, type OpCounts } from "./key-store.ts";
 import { type OpenRange, openRange } from "./range.ts";

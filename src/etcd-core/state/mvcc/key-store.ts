@@ -3,15 +3,15 @@
  * being applied. Pure. Source: etcd `server/mvcc/kvstore.go`, `kvstore_txn.go`.
  */
 
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import type { KeyRange } from "#etcd-api/proto/key-range.ts";
+import { encodeKeyValue } from "#etcd-api/proto/kv-encoders.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
 import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { StepMeter, Steps } from "#lib/limits/steps.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import type { KeyRange } from "#wire/proto/key-range.ts";
-import { encodeKeyValue } from "#wire/proto/kv-encoders.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import { KeyIndex } from "./key-index.ts";
 

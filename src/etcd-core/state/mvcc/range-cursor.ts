@@ -4,10 +4,10 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { toNumber } from "#wire/proto/codec.ts";
-import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
-import type { RangeRequest } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { type RangeResult, RangeResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import type { RangeRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
 import type { KeyStore } from "./key-store.ts";
 import { toResponseKv } from "./range.ts";
 

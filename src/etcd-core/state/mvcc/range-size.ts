@@ -1,16 +1,16 @@
 /** Estimates from the index how much memory a response needs, without reading a value. Pure. */
 
 import { create } from "@bufbuild/protobuf";
-import { toNumber } from "#wire/proto/codec.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   RangeRequestSchema,
   type RequestOp,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 

@@ -4,19 +4,19 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
-import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { type RangeResult } from "#wire/proto/gen/results_pb.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type RangeResult } from "#etcd-api/proto/gen/results_pb.ts";
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange, type KeyRange } from "#wire/proto/key-range.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { getVarintSize } from "#wire/proto/wire.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { getVarintSize } from "#etcd-api/proto/wire.ts";
+import { compareBytes, EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { STEP_BYTES, type StepMeter, type Steps, sortInSteps } from "#lib/limits/steps.ts";
 import { ALL_CHANGES, type KeyHistory, type RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";
 import { KEY_BYTES, RESPONSE_BYTES_MAX, RESPONSE_TOO_LARGE, WHOLE_RANGE_BYTES } from "./range-size.ts";

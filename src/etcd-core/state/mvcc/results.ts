@@ -1,6 +1,6 @@
 /** Builds the messages of the serving path as literals, because `create` took 6 % of the time in a profile of ranges. Pure. */
-import type { OpResult, PutResult, RangeResult, TxnResult } from "#wire/proto/gen/results_pb.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
+import type { OpResult, PutResult, RangeResult, TxnResult } from "#etcd-api/proto/gen/results_pb.ts";
+import type { ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
 
 /** Returns a header with only the revision. The API adds the member's IDs and term. */
 export function createHeader(revision: number): ResponseHeader {

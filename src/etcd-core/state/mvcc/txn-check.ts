@@ -2,8 +2,7 @@
  * Stateless validation of requests, which keeps invalid ones out of the log. Pure.
  * Source: etcd `server/etcdserver/api/v3rpc/key.go` (checkTxnRequest, checkIntervals), `apply.go`.
  */
-import { fnvStep } from "#lib/bytes/fnv.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -11,9 +10,11 @@ import {
   RangeRequest_SortOrder,
   type RequestOp,
   type TxnRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { fnvStep } from "#lib/bytes/fnv.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import { checkSort } from "./range.ts";
 

@@ -4,11 +4,11 @@
  * Source: etcd `server/etcdserver/apply.go` (Txn, compareToPath, checkRequests, applyTxn).
  */
 
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { type OpResult, type TxnResult } from "#etcd-api/proto/gen/results_pb.ts";
+import type { RequestOp, TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { catchRpcError, RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runToEnd, StepMeter, type Steps } from "#lib/limits/steps.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { type OpResult, type TxnResult } from "#wire/proto/gen/results_pb.ts";
-import type { RequestOp, TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
-import { catchRpcError, RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import { evaluateCompare } from "./compare.ts";
 import type { RevisionView } from "./key-history.ts";
 import type { KeyStore } from "./key-store.ts";

@@ -1,10 +1,10 @@
 /** Watch events, encoded once for all watches. Pure. Source: etcd `api/etcdserverpb/rpc.proto`, `mvccpb/kv.proto`. */
 
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Event_EventType, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
 import { must } from "#lib/assert.ts";
 import { concatBytes } from "#lib/bytes/bytes.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { Event_EventType, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { WatchResultSchema } from "#wire/proto/gen/results_pb.ts";
 import type { KeyChange } from "./key-store.ts";
 
 /** Once a batch has reached this size, the next revision starts a new batch. */

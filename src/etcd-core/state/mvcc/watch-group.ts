@@ -1,6 +1,6 @@
 /** Watches with the same range and options form a group, so that each event is matched and encoded once. Pure. */
 
-import { type KeyRange, toKeyRange } from "#wire/proto/key-range.ts";
+import { type KeyRange, toKeyRange } from "#etcd-api/proto/key-range.ts";
 import { IntervalTree } from "./interval-tree.ts";
 import type { KeyChange } from "./key-store.ts";
 

@@ -4,17 +4,17 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { STEP_BYTES, StepMeter } from "#lib/limits/steps.ts";
 import {
   type DeleteRangeResult,
   DeleteRangeResultSchema,
   type PutResult,
-} from "#wire/proto/gen/results_pb.ts";
-import { type DeleteRangeRequest, type PutRequest, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/results_pb.ts";
+import { type DeleteRangeRequest, type PutRequest, RangeRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { STEP_BYTES, StepMeter } from "#lib/limits/steps.ts";
 import type { KeyStore } from "./key-store.ts";
 import { type OpenRange, openRange } from "./range.ts";
 import { createPutResult } from "./results.ts";

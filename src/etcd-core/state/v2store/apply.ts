@@ -1,6 +1,6 @@
 /** Applies a v2 request from the log to the store. Pure. Source: etcd `server/etcdserver/apply_v2.go`. */
 
-import type { Request } from "#wire/proto/request.ts";
+import type { Request } from "#etcd-api/proto/request.ts";
 import type { Event } from "./event.ts";
 import type { Nanoseconds, TreeStore, TtlOptions } from "./tree-store.ts";
 import type { V2Error } from "./v2-error.ts";

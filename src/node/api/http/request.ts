@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { getLane, type Lane } from "#lib/limits/scheduler.ts";
-import { getCommonName } from "#wire/pki/certificate-names.ts";
+import { getCommonName } from "#net/pki/certificate-names.ts";
 import type { ApiResponse } from "./response.ts";
 
 export interface ApiRequest {

@@ -7,7 +7,7 @@ import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation, TINY_BYTES } from "#lib/limits/reservation.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { renderMetrics } from "#lib/metrics.ts";
-import { forgetRequest } from "#wire/server/held-request.ts";
+import { forgetRequest } from "#net/server/held-request.ts";
 import { cleanMuxPath, type RequestTarget } from "./go-path.ts";
 import {
   type ApiResponse,

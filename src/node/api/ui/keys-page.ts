@@ -3,7 +3,7 @@
 import { html } from "hono/html";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { truncate } from "#lib/truncate.ts";
-import { banner, type Markup, verdict } from "#wire/web/components.ts";
+import { banner, type Markup, verdict } from "#net/web/components.ts";
 import {
   type FolderEntry,
   type FolderListing,

@@ -1,7 +1,7 @@
 /** Loads the web UI at its first request, so that a node does not pay for it at start-up. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { loadLate } from "#lib/load-late.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
+import { failRequest } from "#net/server/fail-request.ts";
 import { type HeaderList, plainError } from "../http/response.ts";
 import { sendResponse } from "../http/send.ts";
 import { History, SAMPLE_INTERVAL_MS } from "./history.ts";

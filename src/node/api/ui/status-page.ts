@@ -1,16 +1,16 @@
 /** The status page: each member's role, lag and version, and alarms and load as this member sees them. */
 
 import { html } from "hono/html";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
+import { type Chart, chart } from "#net/web/chart.ts";
+import { badge, copyable, type Markup, type Tone, verdict } from "#net/web/components.ts";
+import { sortByName } from "#net/web/sort-by-name.ts";
 import type { PeerReport } from "#node/peer/interfaces.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import { type Chart, chart } from "#wire/web/chart.ts";
-import { badge, copyable, type Markup, type Tone, verdict } from "#wire/web/components.ts";
-import { sortByName } from "#wire/web/sort-by-name.ts";
 import type { V2Node } from "../v2/v2-node.ts";
 import type { V3Node } from "../v3/v3-node.ts";
 import { type Rates, SAMPLES_MAX } from "./history.ts";

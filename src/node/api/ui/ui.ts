@@ -5,19 +5,19 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { type Context, Hono } from "hono";
 import { html } from "hono/html";
 import type { Logger } from "pino";
+import { type Permission, Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import { Auth } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { type Permission, Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import { Auth } from "#wire/proto/gen/rpc_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
-import { forgetRequest } from "#wire/server/held-request.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
-import { findAsset } from "#wire/web/assets.ts";
-import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#wire/web/components.ts";
-import { EventStreams } from "#wire/web/event-stream.ts";
-import { LazyDocumentation } from "#wire/web/lazy-documentation.ts";
-import { limitWaiting } from "#wire/web/limit-waiting.ts";
+import { forgetRequest } from "#net/server/held-request.ts";
+import { negotiateResponseKind } from "#net/web/accept.ts";
+import { findAsset } from "#net/web/assets.ts";
+import { banner, FORM_HEADERS, seeOther, signOutForm, verdict } from "#net/web/components.ts";
+import { EventStreams } from "#net/web/event-stream.ts";
+import { LazyDocumentation } from "#net/web/lazy-documentation.ts";
+import { limitWaiting } from "#net/web/limit-waiting.ts";
 import {
   errorPage,
   getRelativeRoot,
@@ -25,8 +25,8 @@ import {
   notFoundPage,
   type Page,
   renderPageResponse,
-} from "#wire/web/page.ts";
-import { parseForm } from "#wire/web/parse-form.ts";
+} from "#net/web/page.ts";
+import { parseForm } from "#net/web/parse-form.ts";
 import { IncomingRequest, isEncrypted } from "../http/request.ts";
 import type { V2Node } from "../v2/v2-node.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";

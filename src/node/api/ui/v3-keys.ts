@@ -7,11 +7,8 @@ import {
   type MessageInitShape,
   type MessageShape,
 } from "@bufbuild/protobuf";
-import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { encodeRawText } from "#lib/bytes/raw-text.ts";
-import { formatGoDuration } from "#lib/go/duration.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -20,9 +17,12 @@ import {
   type RangeRequest,
   type RangeResponse,
   type RequestOpSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { getPrefixEnd } from "#wire/proto/key-range.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getPrefixEnd } from "#etcd-api/proto/key-range.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { encodeRawText } from "#lib/bytes/raw-text.ts";
+import { formatGoDuration } from "#lib/go/duration.ts";
 import type { InProcessClient } from "../v3/in-process-client.ts";
 import {
   type FolderListing,

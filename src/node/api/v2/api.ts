@@ -6,13 +6,13 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Registry } from "@prometheus-io/client";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import type { Logger } from "pino";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
 import { DEFAULT_COST } from "#etcd-core/state/auth/bcrypt.ts";
 import { LOG_LEVELS, type LogLevel } from "#lib/log/log-entry.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { failRequest } from "#wire/server/fail-request.ts";
-import { negotiateResponseKind } from "#wire/web/accept.ts";
+import { failRequest } from "#net/server/fail-request.ts";
+import { negotiateResponseKind } from "#net/web/accept.ts";
 import { parseTarget, type RequestTarget } from "../http/go-path.ts";
 import { HostAndOriginPolicy } from "../http/host-and-origin.ts";
 import {

@@ -4,9 +4,9 @@
  */
 
 import type { Logger } from "pino";
+import { EMPTY_REQUEST } from "#etcd-api/proto/request.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { ApiError } from "#node/replica/api-error.ts";
-import { EMPTY_REQUEST } from "#wire/proto/request.ts";
 import { getParameterValues } from "../http/go-query.ts";
 import type { Handler } from "../http/request.ts";
 import { type ApiResponse, methodNotAllowed, plainError, textResponse } from "../http/response.ts";

@@ -3,9 +3,9 @@
  * `server/etcdserver/api/v2http/client.go` parseKeyRequest.
  */
 
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "#etcd-api/proto/request.ts";
 import { V2Error, type V2ErrorName } from "#etcd-core/state/v2store/v2-error.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
-import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
 import { type Parameters, parseUint } from "../http/go-query.ts";
 
 export type KeyMethod = "GET" | "HEAD" | "PUT" | "POST" | "DELETE";

@@ -3,6 +3,7 @@
  * `server/etcdserver/api/v2http/client.go` handleKeyWatch.
  */
 
+import type { Request } from "#etcd-api/proto/request.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import {
   getEventValueLength,
@@ -12,7 +13,6 @@ import {
 } from "#etcd-core/state/v2store/render.ts";
 import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import type { V2Watch } from "#etcd-core/state/v2store/watcher-hub.ts";
-import type { Request } from "#wire/proto/request.ts";
 import type { HeaderList, StreamResponse, StreamSink } from "../http/response.ts";
 import type { V2Node } from "./v2-node.ts";
 

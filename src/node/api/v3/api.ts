@@ -3,10 +3,10 @@
  * `server/etcdserver/api/v3rpc/grpc.go`, `server/embed/serve.go`.
  */
 
+import { RangeStreamResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import { KV, Watch } from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { Methods } from "#etcd-api/server/service.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import type { Methods } from "#wire/grpc/service.ts";
-import { RangeStreamResultSchema } from "#wire/proto/gen/results_pb.ts";
-import { KV, Watch } from "#wire/proto/gen/rpc_pb.ts";
 import { Passwords } from "../passwords.ts";
 import { addAuthService } from "./auth.ts";
 import { Authenticator } from "./authenticator.ts";

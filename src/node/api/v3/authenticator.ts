@@ -5,12 +5,12 @@
  */
 
 import type { Logger } from "pino";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
 import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
 import { parseTokenIndex } from "#etcd-core/state/auth/simple-tokens.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Node } from "./v3-node.ts";
 
 const BEARER = "Bearer ";

@@ -4,10 +4,10 @@
  */
 
 import { isUtf8 } from "node:buffer";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { adaptErrorToRelease, RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { isBelowCluster } from "#etcd-core/cluster/version.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { adaptErrorToRelease, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import type { GrpcMetrics } from "./grpc-metrics.ts";
 import type { V3Node } from "./v3-node.ts";
 

@@ -1,10 +1,10 @@
 /** Keeps the values of an unfinished response from being compacted. */
 
+import type { EncodedMessage } from "#etcd-api/proto/pieces.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import type { EncodedMessage } from "#wire/proto/pieces.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Node } from "./v3-node.ts";
 
 /**

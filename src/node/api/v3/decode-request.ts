@@ -1,11 +1,11 @@
 /** Decodes clients' requests, and rejects those that would become far more objects than any real request. */
 
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
-import { decodeTxnRequest } from "#wire/proto/kv-decoders.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { Reader } from "#wire/proto/wire.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { type TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeTxnRequest } from "#etcd-api/proto/kv-decoders.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { Reader } from "#etcd-api/proto/wire.ts";
 import { PEER_URLS_MAX } from "../peer-urls.ts";
 
 /** A real request has a few fields. But it may repeat them, and the library would take long to decode a million. */

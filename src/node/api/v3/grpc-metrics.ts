@@ -6,12 +6,12 @@
 
 import type { Histogram, Registry } from "@prometheus-io/client";
 import type { Logger } from "pino";
+import { getGoCodeName } from "#etcd-api/proto/format-go-rpc-error.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
+import type { RpcType } from "#etcd-api/proto/rpc-method.ts";
+import type { MethodMetrics } from "#etcd-api/server/call-host.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { type MetricSample, Metrics } from "#lib/metrics.ts";
-import type { MethodMetrics } from "#wire/grpc/call-host.ts";
-import { getGoCodeName } from "#wire/proto/format-go-rpc-error.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
-import type { RpcType } from "#wire/proto/rpc-method.ts";
 
 /** The limit on distinct client versions, because a client can claim any version. The rest are counted as "other". */
 const VERSIONS_MAX = 100;

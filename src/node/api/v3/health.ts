@@ -3,9 +3,9 @@
  * `server/etcdserver/api/v3rpc/health.go`; grpc-go `health/server.go`.
  */
 
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "#wire/proto/gen/health_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+import { Health, HealthCheckResponse_ServingStatus as ServingStatus } from "#etcd-api/proto/gen/health_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerStream } from "#etcd-api/server/service.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
 

@@ -1,5 +1,5 @@
 /** A call that waits for a lock, an election or a slow reader can keep its request for any length of time. */
-import type { ServerCall } from "#wire/grpc/service.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 
 /** A handler derives prefixes, keys and ranges from a name, which together take up to this many times its size. */
 const COPIES_MAX = 6;

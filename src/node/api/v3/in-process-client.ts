@@ -9,13 +9,13 @@ import {
   type MessageInitShape,
   type MessageShape,
 } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath, type RpcType } from "#etcd-api/proto/rpc-method.ts";
+import type { MethodMetrics } from "#etcd-api/server/call-host.ts";
+import { awaitWholeMessage, type Methods } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
-import type { MethodMetrics } from "#wire/grpc/call-host.ts";
-import { awaitWholeMessage, type Methods } from "#wire/grpc/service.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { getMethodPath, type RpcType } from "#wire/proto/rpc-method.ts";
 import { GatewayCall } from "./gateway/gateway-call.ts";
 
 export interface InProcessClientOptions {

@@ -4,10 +4,10 @@
  */
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import type { LeaseKeepAliveRequest, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+import type { LeaseKeepAliveRequest, LeaseKeepAliveResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerStream } from "#etcd-api/server/service.ts";
+import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
 import type { OpenStream } from "./open-streams.ts";

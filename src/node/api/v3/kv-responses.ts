@@ -3,15 +3,7 @@
  * has been read, so that few objects survive a garbage collection. Pure. Source: etcd `api/etcdserverpb/rpc.proto`.
  */
 
-import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
-import {
-  RESPONSE_BYTES_MAX,
-  RESPONSE_TOO_LARGE,
-  type ResponseSize,
-} from "#etcd-core/state/mvcc/range-size.ts";
-import type { OpenWrite } from "#etcd-core/state/mvcc/write.ts";
-import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   type DeleteRangeResult,
   DeleteRangeResultSchema,
@@ -21,8 +13,16 @@ import {
   RangeResultSchema,
   type TxnResult,
   TxnResultSchema,
-} from "#wire/proto/gen/results_pb.ts";
-import { Pieces } from "#wire/proto/pieces.ts";
+} from "#etcd-api/proto/gen/results_pb.ts";
+import { Pieces } from "#etcd-api/proto/pieces.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
+import {
+  RESPONSE_BYTES_MAX,
+  RESPONSE_TOO_LARGE,
+  type ResponseSize,
+} from "#etcd-core/state/mvcc/range-size.ts";
+import type { OpenWrite } from "#etcd-core/state/mvcc/write.ts";
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 
 const FIELD = {
   kvs: 2,

@@ -1,5 +1,32 @@
 /** `etcdserverpb.KV`. Source: etcd `server/etcdserver/api/v3rpc/key.go`, `server/etcdserver/v3_server.go`. */
 
+import { encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import {
+  type DeleteRangeResult,
+  DeleteRangeResultSchema,
+  type OpResult,
+  type PutResult,
+  RangeResultSchema,
+  type TxnResult,
+} from "#etcd-api/proto/gen/results_pb.ts";
+import {
+  type DeleteRangeRequest,
+  KV,
+  type PutRequest,
+  type RangeRequest,
+  RangeRequest_SortTarget,
+  type RequestOp,
+  type ResponseHeader,
+  type TxnRequest,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { decodeKeyRange } from "#etcd-api/proto/key-range.ts";
+import { decodePutRequest, decodeRangeRequest } from "#etcd-api/proto/kv-decoders.ts";
+import { encodePutResult, encodeRangeResult, encodeTxnResult } from "#etcd-api/proto/kv-encoders.ts";
+import type { EncodedMessage, Pieces } from "#etcd-api/proto/pieces.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { runWithReservation } from "#etcd-api/server/run-with-reservation.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import type { V3Command } from "#etcd-core/state/command.ts";
 import { COMPARES_TOO_MANY_KEYS, estimatePutMs, estimateTxnMs } from "#etcd-core/state/mvcc/compare-limit.ts";
@@ -21,33 +48,6 @@ import type { OpenWrite } from "#etcd-core/state/mvcc/write.ts";
 import { checkProposal } from "#etcd-core/state/permissions.ts";
 import { runOneAtATime } from "#lib/limits/one-at-a-time.ts";
 import type { Steps } from "#lib/limits/steps.ts";
-import { runWithReservation } from "#wire/grpc/run-with-reservation.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import {
-  type DeleteRangeResult,
-  DeleteRangeResultSchema,
-  type OpResult,
-  type PutResult,
-  RangeResultSchema,
-  type TxnResult,
-} from "#wire/proto/gen/results_pb.ts";
-import {
-  type DeleteRangeRequest,
-  KV,
-  type PutRequest,
-  type RangeRequest,
-  RangeRequest_SortTarget,
-  type RequestOp,
-  type ResponseHeader,
-  type TxnRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { decodeKeyRange } from "#wire/proto/key-range.ts";
-import { decodePutRequest, decodeRangeRequest } from "#wire/proto/kv-decoders.ts";
-import { encodePutResult, encodeRangeResult, encodeTxnResult } from "#wire/proto/kv-encoders.ts";
-import type { EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { CompactionHold, KEYSPACE_REPLACED } from "./compaction-hold.ts";
 import type { V3Context } from "./context.ts";
 import { decodeBoundedTxn } from "./decode-request.ts";

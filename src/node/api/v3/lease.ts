@@ -1,11 +1,7 @@
 /** `etcdserverpb.Lease`. Source: etcd `server/etcdserver/api/v3rpc/lease.go`, `server/etcdserver/v3_server.go`. */
 
 import { create } from "@bufbuild/protobuf";
-import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
-import { checkRenewal } from "#etcd-core/state/permissions.ts";
-import { StepMeter, type Steps } from "#lib/limits/steps.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   Lease,
   type LeaseGrantRequest,
@@ -14,9 +10,13 @@ import {
   LeaseLeasesResponseSchema,
   type LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { type EncodedMessage, encodeWithList } from "#wire/proto/pieces.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { type EncodedMessage, encodeWithList } from "#etcd-api/proto/pieces.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import { checkRenewal } from "#etcd-core/state/permissions.ts";
+import { StepMeter, type Steps } from "#lib/limits/steps.ts";
 import type { V3Context } from "./context.ts";
 import { KeepAliveStream } from "./keep-alive-stream.ts";
 import type { MethodTable } from "./method-table.ts";

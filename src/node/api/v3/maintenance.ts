@@ -3,14 +3,8 @@
 import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { exponentialBuckets, type Histogram } from "@prometheus-io/client";
-import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
-import { concatBytes } from "#lib/bytes/bytes.ts";
-import { getErrorMessage } from "#lib/errors.ts";
-import { runRareWork } from "#lib/limits/one-at-a-time.ts";
-import { Metrics } from "#lib/metrics.ts";
-import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -20,8 +14,14 @@ import {
   type SnapshotResponseSchema,
   type StatusResponse,
   StatusResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall, ServerStream } from "#etcd-api/server/service.ts";
+import { getStorageVersion } from "#etcd-core/cluster/presented-version.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
+import { getErrorMessage } from "#lib/errors.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
+import { Metrics } from "#lib/metrics.ts";
 import type { V3Context } from "./context.ts";
 import type { MethodTable } from "./method-table.ts";
 import { type PacedWriter, servePaced } from "./paced-writer.ts";

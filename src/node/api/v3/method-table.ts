@@ -10,6 +10,10 @@ import {
   type MessageInitShape,
   type MessageShape,
 } from "@bufbuild/protobuf";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import type { ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { type EncodedMessage, Pieces } from "#etcd-api/proto/pieces.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import {
   bidiStream,
   type Decode,
@@ -18,11 +22,7 @@ import {
   type ServerStream,
   serverStream,
   unary,
-} from "#wire/grpc/service.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import type { ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
-import { type EncodedMessage, Pieces } from "#wire/proto/pieces.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/server/service.ts";
 import type { CallChecks } from "./call-checks.ts";
 import { decodeRequest } from "./decode-request.ts";
 import type { ResponseHeaders } from "./response-headers.ts";

@@ -2,7 +2,7 @@
  * Tracks open streams and ends them when the server stops. Streams that require a leader (metadata `hasleader`) also
  * end after a period without one. Source: etcd `server/etcdserver/api/v3rpc/interceptor.go` (monitorLeader).
  */
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Node } from "./v3-node.ts";
 
 /**

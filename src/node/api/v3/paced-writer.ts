@@ -1,7 +1,8 @@
 /** Writes to a stream only as fast as the client reads. */
-import type { ServerCall, ServerStream } from "#wire/grpc/service.ts";
-import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import type { RpcError } from "#wire/proto/rpc-error.ts";
+
+import type { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall, ServerStream } from "#etcd-api/server/service.ts";
+import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
 import { needsLeader } from "./call-checks.ts";
 import type { V3Context } from "./context.ts";
 import type { OpenStream } from "./open-streams.ts";

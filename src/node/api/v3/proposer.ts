@@ -5,20 +5,20 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
-import type { V3Command } from "#etcd-core/state/command.ts";
-import { checkProposal, needsCurrentAuthState } from "#etcd-core/state/permissions.ts";
-import { runRareWork } from "#lib/limits/one-at-a-time.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   AlarmRequest_AlarmAction,
   AlarmRequestSchema,
   AlarmType,
   type RequestOp,
   type TxnRequest,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#etcd-api/proto/v3-requests.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
+import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
+import type { V3Command } from "#etcd-core/state/command.ts";
+import { checkProposal, needsCurrentAuthState } from "#etcd-core/state/permissions.ts";
+import { runRareWork } from "#lib/limits/one-at-a-time.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { RequestTimers } from "./request-timers.ts";
 import type { V3Node } from "./v3-node.ts";

@@ -4,8 +4,8 @@
  */
 
 import { exponentialBuckets, Histogram, type Registry } from "@prometheus-io/client";
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { Metrics } from "#lib/metrics.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 import type { ApiMemberStatus } from "../api-member-status.ts";
 
 const BUCKETS = exponentialBuckets(0.001, 2, 14);

@@ -1,7 +1,7 @@
 /** Builds response headers. Source: etcd `server/etcdserver/api/v3rpc/header.go`. */
 
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { type ResponseHeader, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { type ResponseHeader, WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import type { V3Node } from "./v3-node.ts";
 
 export class ResponseHeaders {

@@ -4,19 +4,19 @@
  */
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
+import { type RangeStreamResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import {
+  type RangeRequest,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerStream } from "#etcd-api/server/service.ts";
 import { isFiltered } from "#etcd-core/state/mvcc/range.ts";
 import { PART_BYTES, RangeCursor } from "#etcd-core/state/mvcc/range-cursor.ts";
 import { checkRangeRequest } from "#etcd-core/state/mvcc/txn-check.ts";
 import { checkProposal } from "#etcd-core/state/permissions.ts";
 import { runScheduled } from "#lib/run-scheduled.ts";
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { type RangeStreamResultSchema } from "#wire/proto/gen/results_pb.ts";
-import {
-  type RangeRequest,
-  RangeRequest_SortOrder,
-  RangeRequest_SortTarget,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "./context.ts";
 import { servePaced } from "./paced-writer.ts";
 

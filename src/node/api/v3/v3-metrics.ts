@@ -4,9 +4,9 @@
  * `server/mvcc/backend/metrics.go`.
  */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Metrics } from "#lib/metrics.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import type { V3Context } from "./context.ts";
 import type { V3Node } from "./v3-node.ts";
 

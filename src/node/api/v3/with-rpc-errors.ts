@@ -1,8 +1,8 @@
 /** Converts a member's errors to gRPC errors. Source: etcd `api/v3rpc/util.go`. */
 
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { ApiError, type ApiErrorReason } from "#node/replica/api-error.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /** Timeouts have several messages and are looked up in `TIMEOUTS` instead. */
 const BY_REASON: Readonly<Partial<Record<ApiErrorReason, RpcError>>> = {

@@ -1,6 +1,7 @@
 /** Read-only checks of a data directory. They run before the start repairs the log or imports an etcd database. */
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
 import { parseSnapshotMembership } from "#etcd-core/cluster/replicated-state.ts";
 import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { isBelowCluster } from "#etcd-core/cluster/version.ts";
@@ -9,7 +10,6 @@ import { walExists } from "#etcd-core/wal/wal.ts";
 import { catchRejection, EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { type Entry, EntryType, type Snapshot } from "#raft/message.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
 
 /**
  * The start of a restored snapshot's file name. Only a restore writes term 1, because a cluster's first leader has term

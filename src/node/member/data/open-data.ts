@@ -1,6 +1,7 @@
 /** Opens or creates a member's data directory. Source: etcd `server/etcdserver/{bootstrap,raft}.go`. */
 
 import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { buildStandaloneLog } from "#etcd-core/cluster/force-new-cluster.ts";
 import { getNewestSupportedVersion } from "#etcd-core/cluster/presented-version.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
@@ -19,7 +20,6 @@ import type { Bootstrap } from "#node/bootstrap/bootstrap.ts";
 import type { StoredState } from "#node/replica/replica-options.ts";
 import { checkNoV2Content } from "#node/replica/v2-content.ts";
 import { EMPTY_HARD_STATE } from "#raft/message.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import type { NodeMetrics } from "../node-metrics.ts";
 import { checkEtcdData, checkSingleLog } from "./data-checks.ts";
 import { Databases } from "./databases.ts";

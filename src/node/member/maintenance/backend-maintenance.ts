@@ -1,6 +1,7 @@
 /** Background work on the v3 database: commits, compaction, watch delivery, hashes, snapshots and defragmentation. */
 
 import type { Logger } from "pino";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Config } from "#etcd-core/config/v3-config.ts";
 import { WatchHub } from "#etcd-core/state/mvcc/watch-hub.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
@@ -10,7 +11,6 @@ import type { Steps } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, DatabaseOperations, KvHash } from "#node/api/v3/v3-node.ts";
 import { withRpcErrors } from "#node/api/v3/with-rpc-errors.ts";
 import type { Replica } from "#node/replica/replica.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { type CompactionMetrics, CompactionRunner } from "./compaction.ts";
 import { DatabaseReads } from "./database-reads.ts";
 import { KeyspaceHashes } from "./keyspace-hashes.ts";

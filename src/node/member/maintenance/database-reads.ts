@@ -3,9 +3,9 @@
  * for peer snapshots and compaction hashes bypass the queue.
  */
 
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { BackendView } from "#etcd-core/storage/backend.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 /**
  * How many reads may run at once. A backend allows eight views, and the rest are left for peer snapshots and

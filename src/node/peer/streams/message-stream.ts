@@ -3,9 +3,9 @@
  * same frame. Source: etcd `rafthttp/message.go`. Pure.
  */
 
+import type { Writer } from "#etcd-api/proto/wire.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize, writeMessage } from "#raft/raftpb.ts";
-import type { Writer } from "#wire/proto/wire.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import {
   decodeBounded,

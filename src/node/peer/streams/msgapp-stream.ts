@@ -11,9 +11,9 @@
  * Numbers have 8 bytes, big-endian.
  */
 
+import type { Writer } from "#etcd-api/proto/wire.ts";
 import { type Entry, entrySize, type Message, MessageType, type NodeId, raftMessage } from "#raft/message.ts";
 import { decodeEntry, writeEntry } from "#raft/raftpb.ts";
-import type { Writer } from "#wire/proto/wire.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { writeFrame } from "./message-stream.ts";
 import {

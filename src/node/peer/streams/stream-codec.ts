@@ -1,8 +1,9 @@
 /** The shared parts of the two stream encodings (etcd `rafthttp/{message,msgappv2_codec}.go`). Pure. */
+
+import { Reader, type Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { type Message, MessageType, NONE, raftMessage } from "#raft/message.ts";
 import { decodeMessage } from "#raft/raftpb.ts";
-import { Reader, type Writer } from "#wire/proto/wire.ts";
 
 /** `message` carries any message, and `msgapp` only appends, in a shorter form. The names appear in URL paths. */
 export type StreamType = "message" | "msgapp";

@@ -4,11 +4,11 @@
  */
 
 import type { ServerResponse } from "node:http";
+import { Writer } from "#etcd-api/proto/wire.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { Message } from "#raft/message.ts";
 import { messageSize } from "#raft/raftpb.ts";
-import { Writer } from "#wire/proto/wire.ts";
 import { createDebouncedLog, type DebouncedLog } from "../debounced-log.ts";
 import { type PeerLink } from "../peer-link.ts";
 import { MessageEncoder } from "./message-stream.ts";

@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { STEADY } from "#test/support/lab/cluster.ts";
 import { PATIENT_VARIABLES, READY } from "#test/support/lab/etcd.ts";

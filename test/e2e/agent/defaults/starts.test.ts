@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";

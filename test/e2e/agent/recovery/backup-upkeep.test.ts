@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd35, QUORATE, quorateNode, requireBoth } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";

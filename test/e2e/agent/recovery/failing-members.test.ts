@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd34, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { awaitHealthy, expectExit } from "#test/support/lab/fleet/operator.ts";

@@ -4,7 +4,10 @@ import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import { Compare_CompareTarget, KV, Lease } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
@@ -27,9 +30,6 @@ import {
   deleteOp,
   putOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import { Compare_CompareTarget, KV, Lease } from "#wire/proto/gen/rpc_pb.ts";
 import { type Call, openCalls, startChain } from "./member-chain.ts";
 
 const RESTORED_REVISION = 2e12;

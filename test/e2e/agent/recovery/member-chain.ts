@@ -9,17 +9,17 @@ import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { readMetadata } from "#etcd-core/wal/contents.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { Member } from "#test/support/lab/etcd.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { formatId } from "#wire/proto/member-id.ts";
-import type { RpcMethod } from "#wire/proto/rpc-method.ts";
 
 export type Call = <I extends DescMessage, O extends DescMessage>(
   method: RpcMethod<I, O>,

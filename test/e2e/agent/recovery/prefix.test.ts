@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
 import { expect, onTestFinished, test } from "vitest";
+import { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { type ClientVariables, Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { expectExit } from "#test/support/lab/fleet/operator.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
 
 const KEYS = 100_000;
 const KEYS_PER_TRANSACTION = 100;

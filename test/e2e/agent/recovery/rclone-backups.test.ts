@@ -15,7 +15,7 @@ import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import { openDestination } from "#agent/backup/backup-store.ts";
 import { getPiecesFolder } from "#agent/backup/pieces/piece-format.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd35, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";

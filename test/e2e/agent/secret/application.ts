@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
 
 const PAUSE_MS = 200;
 const WRITE_TIMEOUT_MS = 2000;

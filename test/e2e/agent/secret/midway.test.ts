@@ -1,8 +1,8 @@
 /** Mistakes, failures and other settings in the middle of a secret's replacement. */
 import { expect, test } from "vitest";
-import { createTokenService } from "#client/http/token-service.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import { createTokenService } from "#discovery-api/client/http/token-service.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { type EtcdBinaries, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { awaitBackup, toTimeFlag } from "#test/support/lab/fleet/await-backup.ts";
 import { Fleet, type FleetOptions } from "#test/support/lab/fleet/fleet.ts";

@@ -3,14 +3,14 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
-import { requireJoinUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { abbreviateToken } from "#discovery-api/signed/messages.ts";
 import { awaitBackup } from "#test/support/lab/fleet/await-backup.ts";
 import { Fleet } from "#test/support/lab/fleet/fleet.ts";
 import type { Host } from "#test/support/lab/fleet/host.ts";
 import { awaitStatus } from "#test/support/lab/fleet/operator.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
-import { abbreviateToken } from "#wire/signed/messages.ts";
 import { Application } from "./application.ts";
 import { createNewSecret, type Secrets } from "./secrets.ts";
 

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Finding } from "#cli/doctor/finding.ts";
-import { requireJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import { requireJoinUrl, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { Cluster } from "#test/support/lab/cluster.ts";
 import {

@@ -1,4 +1,6 @@
 /** Four machines and a discovery service in a network namespace, where the service is also the resolver. */
+
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import type { EtcdBinaries } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { type Member, type MemberOptions, PATIENT, startMember } from "#test/support/lab/etcd.ts";
@@ -6,7 +8,6 @@ import { retryUntilAccepted } from "#test/support/lab/eventually.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { openNamespace } from "#test/support/lab/namespace.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 
 export interface Machine {
   readonly name: string;

@@ -13,6 +13,10 @@ import { EtcdLocation, EtcdTarget, openEtcdSource } from "#discovery/registry/co
 import { SqliteTarget } from "#discovery/registry/copy/sqlite-copy.ts";
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { etcd35, findProgram, previousNode, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
 import {
   listMemberNames,
@@ -27,10 +31,6 @@ import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { getTokenDomain } from "#test/unit/discovery/support/token-label.ts";
-import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const storeUrl = shareAcrossTests(async (lab) =>
   etcd35.type === "found" ? (await startSingleMember(lab, etcd35.value, "store")).clientUrl : "",

@@ -1,14 +1,14 @@
 /** The etcd client while members of a real cluster are paused, cut off and killed. */
 import { expect, test } from "vitest";
+import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
+import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
+import type { Txn } from "#etcd-api/client/keyspace.ts";
 import { must } from "#lib/assert.ts";
 import { etcd35 } from "#test/support/lab/binaries.ts";
 import { Cluster, type ClusterMember } from "#test/support/lab/cluster.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
-import { EtcdClient } from "#wire/etcd/etcd-client.ts";
-import { EtcdKeyspace } from "#wire/etcd/etcd-keyspace.ts";
-import type { Txn } from "#wire/etcd/keyspace.ts";
 
 const KEY = { key: "key" };
 const PUT: Txn = { compare: [], success: [{ type: "put", ...KEY, value: "value" }] };

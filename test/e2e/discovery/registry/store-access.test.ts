@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
+import type { Keyspace } from "#etcd-api/client/keyspace.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { type EtcdBinaries, etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
@@ -15,7 +16,6 @@ import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
 import { WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
-import type { Keyspace } from "#wire/etcd/keyspace.ts";
 
 /** The node has its own implementation of users and locks, so it is another story. */
 const STORES = [

@@ -7,15 +7,15 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { type ChannelCredentials, Client, credentials } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
+import { type Methods, unary } from "#etcd-api/server/service.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { openServerTls } from "#net/pki/server-tls.ts";
+import { Listener, type ListenerLimits } from "#net/server/listener.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { type Found, findGrpcio, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import { RECEIVE_BYTES_MAX, serve } from "#test/unit/wire/grpc/support/serving.ts";
-import { type Methods, unary } from "#wire/grpc/service.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
-import { Listener, type ListenerLimits } from "#wire/server/listener.ts";
+import { RECEIVE_BYTES_MAX, serve } from "#test/unit/etcd-api/server/support/serving.ts";
 
 const LIMITS: ListenerLimits = {
   headerBytesMax: 4096,

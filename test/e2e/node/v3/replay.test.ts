@@ -6,6 +6,9 @@
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { UserSchema } from "#etcd-api/proto/gen/auth_pb.ts";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
 import { BboltReader } from "#etcd-core/bbolt/reader.ts";
 import { isKeyRange } from "#etcd-core/state/auth/key-ranges.ts";
 import { V3Machine } from "#etcd-core/state/v3-machine.ts";
@@ -21,9 +24,6 @@ import { type Member, startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { dumpBackend, OPTIONS } from "#test/unit/etcd-core/state/support/member.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { UserSchema } from "#wire/proto/gen/auth_pb.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
 
 /** The number of random requests in one run. */
 const REQUESTS = 600;

@@ -2,12 +2,12 @@
 
 import { connect } from "node:http2";
 import { expect, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { quorateNode } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
 import { openLab } from "#test/support/lab/lab.ts";
-import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
+import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 
 const CONNECTIONS = 40;
 const VALUE_BYTES = 1_400_000;

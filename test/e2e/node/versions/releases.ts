@@ -1,5 +1,6 @@
 /** The programs for the tests in this folder. */
 import type { TestContext } from "vitest";
+import type { MinorVersion } from "#etcd-api/proto/etcd-version.ts";
 import {
   type EtcdBinaries,
   etcd34,
@@ -12,7 +13,6 @@ import {
   requireFound,
 } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
-import type { MinorVersion } from "#wire/proto/etcd-version.ts";
 
 const RELEASES = {
   "3.4": etcd34,

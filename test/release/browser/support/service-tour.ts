@@ -1,6 +1,7 @@
 /** Every page and state of the discovery service. */
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import {
   DAY_MS,
   descriptor,
@@ -11,7 +12,6 @@ import {
   reportWithHealth,
   withUnreachable,
 } from "#test/unit/discovery/support/signed-messages.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import { tourActivity } from "./activity-tour.ts";
 import { type Service, startService } from "./service.ts";
 import { unfold, type Visitor } from "./tour.ts";

@@ -1,5 +1,5 @@
 /** The addresses and file limits that the service and the attacker agree on. */
-import { getConnectionLimit } from "#wire/server/connection-limit.ts";
+import { getConnectionLimit } from "#net/server/connection-limit.ts";
 
 export const HOST = "discovery.test";
 export const SERVICE_IPV6 = "fd00::1";

@@ -1,6 +1,7 @@
 /** The known ways to make an HTTP/2 server work or buffer. Each takes a connection on which nothing has been sent yet. */
 import type { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { FrameType } from "#etcd-api/server/http2/http2.ts";
 import {
   data,
   frame,
@@ -10,8 +11,7 @@ import {
   rstStream,
   settings,
   windowUpdate,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { FrameType } from "#wire/grpc/http2/http2.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
 import { encodeUnread } from "../requests.ts";
 
 const FLOOD_BYTES = 200_000;

@@ -1,13 +1,13 @@
 /** A service with `--public` on its real ports, in a network namespace that leaves this machine's network alone. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { StorageUse } from "#discovery-api/messages/admin-api.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, Machine, openHub } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
-import type { StorageUse } from "#wire/discovery/admin-api.ts";
 import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
 import { openMemoryGroup } from "./memory-group.ts";
 

@@ -3,6 +3,7 @@
 import { ok } from "node:assert/strict";
 import { setTimeout as timer } from "node:timers/promises";
 import { inspect } from "node:util";
+import type { NetworkUse } from "#discovery-api/messages/admin-api.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type EtcdBinaries, etcd35, etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
@@ -11,7 +12,6 @@ import { Lab } from "#test/support/lab/lab.ts";
 import { computeMedian, summarizeLatency } from "#test/support/lab/rig/measure.ts";
 import { runInLab } from "#test/support/lab/rig/run.ts";
 import { formatSeconds, pause, startEvery } from "#test/support/lab/rig/time.ts";
-import type { NetworkUse } from "#wire/discovery/admin-api.ts";
 import type { DelayLimits } from "../attack.ts";
 import { AttackRunner, listDelays } from "../runner.ts";
 import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";

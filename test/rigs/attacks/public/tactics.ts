@@ -6,10 +6,10 @@ import { isIPv6, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { STREAMS_PER_CONNECTION_MAX } from "#discovery/config/limits.ts";
 import { frame as toDnsFrame } from "#discovery/dns/server-tcp.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { FrameFlag, FrameType } from "#etcd-api/server/http2/http2.ts";
 import { must } from "#lib/assert.ts";
-import { frame, HELLO } from "#test/unit/wire/grpc/support/frames.ts";
-import { FrameFlag, FrameType } from "#wire/grpc/http2/http2.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { frame, HELLO } from "#test/unit/etcd-api/server/support/frames.ts";
 import { EVENTS, PAGE } from "../floods/flood.ts";
 import { createResponseReader } from "../floods/response-reader.ts";
 import {

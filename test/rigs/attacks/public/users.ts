@@ -1,7 +1,7 @@
 /** The service's real users: clusters that boot from open tokens, and a signed cluster that replaces members. */
 import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import { rmSync } from "node:fs";
-import { toPageUrl } from "#client/signed/join-url.ts";
+import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { type Member, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";

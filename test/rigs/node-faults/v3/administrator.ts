@@ -1,5 +1,6 @@
 /** Enables auth, and then grants and revokes a permission under load, as `grants.ts` expects. */
 
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import { buildCall, type RpcCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import {
@@ -11,7 +12,6 @@ import {
 } from "#test/support/linearizability/v3/grants.ts";
 import { encodeText } from "#test/support/linearizability/v3/requests.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { toNumber } from "#wire/proto/codec.ts";
 import { sendAs } from "./calls.ts";
 import type { History } from "./client.ts";
 import type { Members } from "./members.ts";

@@ -1,8 +1,8 @@
 /** Flags for members under load. Low limits make them take and send snapshots during the test. */
 
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
 import { drawBatchFlags } from "#test/e2e/node/v3/differential/batch-flags.ts";
 import { type EtcdBinaries, etcd34 } from "#test/support/lab/binaries.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
 
 const isOld = (kind: EtcdBinaries): boolean => etcd34.type === "found" && kind === etcd34.value;
 

@@ -2,12 +2,12 @@
  * Grants leases, renews them for a while, and abandons them. Their keys must last for the promised TTL and then expire.
  */
 
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { LeaseGrantResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { buildCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { ROOT } from "#test/support/linearizability/v3/grants.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { LeaseGrantResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { sendAs } from "./calls.ts";
 import type { Client } from "./client.ts";
 import type { Members } from "./members.ts";

@@ -3,6 +3,7 @@
  * cluster recover and checks the history.
  */
 
+import type { HashKVResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { buildCall, formatMessage, type RpcCall } from "#test/e2e/node/v3/differential/rpcs.ts";
 import type { Server } from "#test/e2e/node/v3/differential/server.ts";
 import type { Cluster } from "#test/support/lab/cluster.ts";
@@ -17,7 +18,6 @@ import {
 import { checkGrants, GUEST, ROOT, WRITER } from "#test/support/linearizability/v3/grants.ts";
 import type { Change } from "#test/support/linearizability/v3/keyspace.ts";
 import { encodeText } from "#test/support/linearizability/v3/requests.ts";
-import type { HashKVResponse } from "#wire/proto/gen/rpc_pb.ts";
 import type { FaultReport } from "../faults.ts";
 import { Administrator } from "./administrator.ts";
 import { sendAs } from "./calls.ts";

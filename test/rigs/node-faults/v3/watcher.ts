@@ -4,6 +4,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { Event_EventType } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchRequestSchema, type WatchResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { pause } from "#test/support/lab/rig/time.ts";
 import { getRangeEnd } from "#test/support/linearizability/v3/calls.ts";
@@ -11,9 +14,6 @@ import type { Watched } from "#test/support/linearizability/v3/check.ts";
 import { WRITER } from "#test/support/linearizability/v3/grants.ts";
 import { decodeText, encodeText } from "#test/support/linearizability/v3/requests.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { Event_EventType } from "#wire/proto/gen/kv_pb.ts";
-import { WatchRequestSchema, type WatchResponse } from "#wire/proto/gen/rpc_pb.ts";
 import type { Members } from "./members.ts";
 
 /** The longest time before the watcher switches members voluntarily. */

@@ -1,7 +1,8 @@
 /** Measures what continuous backup loses, what it costs etcd, and how long its pieces take to apply. */
 import { match, strictEqual } from "node:assert/strict";
 import { join } from "node:path";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { type Call, openCalls, startChain } from "#test/e2e/agent/recovery/member-chain.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { startSingleMember } from "#test/support/lab/etcd.ts";
@@ -15,7 +16,6 @@ import { pause } from "#test/support/lab/rig/time.ts";
 import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { KEY } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildDelete, buildPut, buildTxn, putOp } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
 import { type Programs, printRow } from "./busy-cluster.ts";
 
 const PIECE_MS = 10_000;

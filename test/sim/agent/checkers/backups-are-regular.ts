@@ -6,7 +6,7 @@
 import type { AgentContext } from "#agent/agent-context.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
-import { CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
+import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import type { Backup } from "../backups.ts";
 import type { EtcdMember } from "../etcd/etcd-member.ts";
 import { findEntry, hasWrite } from "../etcd/log.ts";

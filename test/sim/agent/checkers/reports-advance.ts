@@ -1,6 +1,6 @@
 /** Neither the token nor a machine goes back to an older report, and only a recovered cluster takes the token over. */
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
-import { isNewerReport, type Report } from "#wire/signed/messages.ts";
+import { isNewerReport, type Report } from "#discovery-api/signed/messages.ts";
 import { type Entry, findEntry } from "../etcd/log.ts";
 import type { Host } from "../host.ts";
 import type { World } from "../world.ts";

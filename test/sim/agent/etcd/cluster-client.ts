@@ -8,10 +8,10 @@ import type { LeaderSurvey } from "#agent/rules/membership/decide-leave.ts";
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type PeerTraffic, toPeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
 import type { Admission, JoinLock, Survey } from "#agent/rules/membership/survey.ts";
-import type { ReportFacts } from "#client/signed/next-report.ts";
+import type { ReportFacts } from "#discovery-api/client/signed/next-report.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 import { checkAdmission } from "../checkers/left-stays-out.ts";
 import {
   checkAddition,

@@ -1,8 +1,8 @@
 /** The real state of one cluster, which no simulated machine can see, and the model of a member's data directory. */
 
+import type { ReportedAlarm } from "#discovery-api/signed/messages.ts";
+import { formatId, withHexId } from "#etcd-api/proto/member-id.ts";
 import type { FoundedCluster } from "#etcd-core/members/founding.ts";
-import { formatId, withHexId } from "#wire/proto/member-id.ts";
-import type { ReportedAlarm } from "#wire/signed/messages.ts";
 import type { Host } from "../host.ts";
 import type { Process } from "../process.ts";
 import type { Recovery } from "../recovery.ts";

@@ -1,6 +1,6 @@
 /** All logs of a run form one tree of immutable entries, so a log is just its last entry. */
 import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 /**
  * An entry holds the whole state after its change. A recovered cluster's first entry follows the last entry of its

@@ -1,12 +1,12 @@
 /** Backups that stop, backups on request, retention during a restore, and a rehearsal with production's secret. */
 import { describe, expect, test } from "vitest";
+import { judgeReport } from "#discovery-api/signed/reported-health.ts";
 import { must } from "#lib/assert.ts";
 import type { Cluster } from "#test/sim/agent/etcd/cluster.ts";
 import type { Host } from "#test/sim/agent/host.ts";
 import { Operator } from "#test/sim/agent/operator.ts";
 import { Process } from "#test/sim/agent/process.ts";
 import { type Script, scenario } from "#test/sim/agent/script.ts";
-import { judgeReport } from "#wire/signed/reported-health.ts";
 
 const OFTEN = { backupIntervalMs: 20_000 };
 const LATEST = { time: "latest" } as const;

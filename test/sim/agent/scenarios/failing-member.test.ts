@@ -1,10 +1,10 @@
 /** The agent outlives a member that crashes at every start, says why, and still takes orders. */
 
 import { describe, expect, test } from "vitest";
+import { judgeReport } from "#discovery-api/signed/reported-health.ts";
 import { must } from "#lib/assert.ts";
 import type { Host } from "#test/sim/agent/host.ts";
 import { scenario } from "#test/sim/agent/script.ts";
-import { judgeReport } from "#wire/signed/reported-health.ts";
 
 const readStatus = (host: Host) => must(host.agent, () => `${host.name} has no agent`).api.status();
 

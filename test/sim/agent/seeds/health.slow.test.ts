@@ -1,8 +1,8 @@
 /** These rules take many minutes to have an effect, which is longer than the cluster of a random seed lives. */
 import { describe, expect, test } from "vitest";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import { scenario } from "#test/sim/agent/script.ts";
 import type { World } from "#test/sim/agent/world.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
 
 const MINUTE_MS = 60_000;
 /**

@@ -3,6 +3,7 @@ import { randomInt } from "node:crypto";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { Report, SignedState } from "#discovery-api/signed/messages.ts";
 import {
   type EtcdBinaries,
   type Found,
@@ -17,7 +18,6 @@ import { CLIENT_ADDRESS, openHub, probeMachines } from "#test/support/lab/machin
 import { UNSHARE } from "#test/support/lab/namespace.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate, withoutSecret } from "#test/support/lab/quorate.ts";
-import type { Report, SignedState } from "#wire/signed/messages.ts";
 import { awaitBackup } from "./await-backup.ts";
 import { addSettings, Host, type HostSettings, type Settings, toTlsFlags, type Variables } from "./host.ts";
 import { type OwnAuthority, openOwnAuthority } from "./own-authority.ts";

@@ -2,12 +2,12 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isJoinUrl, isSigned, toPageUrl } from "#client/signed/join-url.ts";
+import { isJoinUrl, isSigned, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import type { Report, SignedState } from "#discovery-api/signed/messages.ts";
 import { read } from "#test/support/hostile/hostile-service.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
-import type { Report, SignedState } from "#wire/signed/messages.ts";
 
 /** The first line of a script that stands in for etcd, and that must not act when `quorate join` only tries its settings. */
 export const PASS_TRIAL = "case $ETCD_DATA_DIR in */trial/data|*/quorate-trial-*/data) exit 0;; esac";

@@ -5,8 +5,8 @@
  * Each grant has its own role, so a delayed request cannot restore a revoked permission.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Permission_Type, type PermissionSchema } from "#wire/proto/gen/auth_pb.ts";
-import type { V3RequestInits } from "#wire/proto/v3-requests.ts";
+import { Permission_Type, type PermissionSchema } from "#etcd-api/proto/gen/auth_pb.ts";
+import type { V3RequestInits } from "#etcd-api/proto/v3-requests.ts";
 import { FIRST_REVISION, type Log } from "./check.ts";
 import { encodeText } from "./requests.ts";
 

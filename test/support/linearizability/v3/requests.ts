@@ -1,12 +1,9 @@
 /** Converts model calls to v3 requests, and v3 responses to outcomes. Pure. */
 
 import { create } from "@bufbuild/protobuf";
-import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
-import { must } from "#lib/assert.ts";
-import { runToEnd } from "#lib/limits/steps.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import type { TxnResult } from "#wire/proto/gen/results_pb.ts";
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import type { TxnResult } from "#etcd-api/proto/gen/results_pb.ts";
 import {
   Compare_CompareTarget,
   CompareSchema,
@@ -24,7 +21,10 @@ import {
   type TxnRequest,
   TxnRequestSchema,
   type TxnResponse,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
+import { must } from "#lib/assert.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import type { Outcome } from "./check.ts";
 import type { Call, Result, Stored, TxnOp } from "./keyspace.ts";
 

@@ -16,11 +16,11 @@ import { type AgentApi, NoAnswerError } from "#agent/rules/agent-api.ts";
 import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { waitForResponse } from "#net/client/http-request.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { waitForResponse } from "#wire/client/http-request.ts";
 import { ATTEMPT, GREETING, ORDER, QUERY, STATUS } from "./samples.ts";
 import { advanceUntil, KEY, listenUntilTestEnds, OTHER_KEY, openTestPort, toPeerFlags } from "./test-port.ts";
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { AgentClient } from "#agent/api/agent-client.ts";
 import { openOperatorTls } from "#agent/api/port-tls.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { ATTEMPT } from "./samples.ts";
 import { KEY, OTHER_KEY, openTestPort } from "./test-port.ts";
 

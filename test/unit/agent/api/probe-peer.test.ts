@@ -5,11 +5,11 @@ import { createServer as createHttpsServer } from "node:https";
 import { createServer, type Server } from "node:net";
 import { expect, it } from "vitest";
 import { probePeer } from "#agent/api/agent-client.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import type { ClientTls } from "#wire/pki/tls.ts";
 import { advanceUntil, listenUntilTestEnds } from "./test-port.ts";
 
 const { signal } = new AbortController();

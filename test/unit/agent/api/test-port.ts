@@ -5,14 +5,14 @@ import { onTestFinished, vi } from "vitest";
 import { AgentPort } from "#agent/api/agent-port.ts";
 import { toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { AgentApi } from "#agent/rules/agent-api.ts";
+import { addChecksum } from "#discovery-api/signed/secret-checksum.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import type { Problem } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { Issued } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { addChecksum } from "#wire/signed/secret-checksum.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { STATUS } from "./samples.ts";
 
 export const KEY = new TokenKey(addChecksum("1".repeat(64)));

@@ -5,12 +5,12 @@ import { expect, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/destination.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { Random } from "#test/sim/random.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { collectBytes, MemoryDestination } from "./memory-destination.ts";
 
 const FORMAT = createEncryptedFormat(new TokenKey("1".repeat(64)));

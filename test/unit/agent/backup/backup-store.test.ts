@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { createEncryptedFormat, PLAIN_FORMAT } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { type BackupInfo, NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { collectBytes, MemoryDestination } from "./memory-destination.ts";
 
 const FORMAT = createEncryptedFormat(new TokenKey("1".repeat(64)));

@@ -3,9 +3,9 @@
 import { expect, test } from "vitest";
 import { Founding } from "#agent/membership/founding.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
-import type { Envelope } from "#wire/signed/messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import type { Envelope } from "#discovery-api/signed/messages.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { openReader } from "./open-reader.ts";
 
 const MINUTE = 60_000;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type MemberSearch, verifyMember } from "#agent/membership/verify-member.ts";
-import { MemberConnection, WrongMemberError } from "#wire/etcd/member-connection.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { MemberConnection, WrongMemberError } from "#etcd-api/client/member-connection.ts";
 
 const member = (n: number): ReportedMember => ({
   id: String(n),

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { formatPlan, formatSources, listPlanWarnings } from "#agent/recovery/format-plan.ts";
 import type { Reach } from "#agent/rules/backups/pieces.ts";
 import type { LeaseSummary } from "#agent/rules/backups/restored-keys.ts";
-import type { Report } from "#wire/signed/messages.ts";
-import { SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
+import { SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
 import {
   DAMAGED,
   EXPIRED,

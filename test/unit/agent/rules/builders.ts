@@ -14,7 +14,7 @@ import type {
 } from "#agent/rules/machine-survey.ts";
 import type { OpenAttempt } from "#agent/rules/recovery/attempt.ts";
 import type { ReportHint } from "#agent/rules/recovery/recovery-request.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 export const NOW = Date.parse("2026-01-31T12:00:00Z");
 export const HOUR_MS = 3_600_000;

@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { expect, it } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
-import { isSignedBy } from "#wire/pki/key-pair.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { isSignedBy } from "#net/pki/key-pair.ts";
 
 async function issue(digit: string) {
   const authority = new DerivedAuthority(new TokenKey(digit.repeat(64)), "peer CA");

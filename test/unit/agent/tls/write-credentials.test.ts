@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { DerivedAuthority } from "#agent/tls/derived-authority.ts";
 import { writeCredentials } from "#agent/tls/write-credentials.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { issueCertificate } from "#net/pki/certificate.ts";
+import { APPLICATION_ORGANIZATION } from "#net/pki/certificate-faults.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { issueCertificate } from "#wire/pki/certificate.ts";
-import { APPLICATION_ORGANIZATION } from "#wire/pki/certificate-faults.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = new TokenKey();
 const HOUR_MS = 3_600_000;

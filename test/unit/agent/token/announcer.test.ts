@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { AnnouncementContent } from "#agent/rules/choose-announcement.ts";
 import { Announcer } from "#agent/token/announcer.ts";
+import type { Announcement } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import type { Announcement } from "#wire/signed/messages.ts";
 import { makeContact, makeSurvivor, NOW } from "../rules/builders.ts";
 import { makeAnnouncement, stubToken } from "./stub-token.ts";
 

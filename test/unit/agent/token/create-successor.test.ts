@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createSuccessor, deletePredecessor } from "#agent/token/adopt-cluster.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
-import { resizeToken } from "#client/signed/manage-token.ts";
+import { resizeToken } from "#discovery-api/client/signed/manage-token.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { makeReport } from "../rules/builders.ts";

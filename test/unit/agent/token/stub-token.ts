@@ -2,8 +2,8 @@
 import { vi } from "vitest";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { type SignedTokenCalls, TokenReader } from "#agent/token/token-reader.ts";
-import type { Verified, VerifiedState } from "#client/signed/verify-state.ts";
-import type { Announcement, Report } from "#wire/signed/messages.ts";
+import type { Verified, VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
+import type { Announcement, Report } from "#discovery-api/signed/messages.ts";
 import { makeContact, makeReport, NOW } from "../rules/builders.ts";
 
 const SIGNED = { token: "t", time: NOW, envelope: { key: "", message: "", signature: "" } };

@@ -1,8 +1,8 @@
 /** A signed token whose service the test controls. */
-import { type Verified, type VerifiedState, verifyAs } from "#client/signed/verify-state.ts";
+import { type Verified, type VerifiedState, verifyAs } from "#discovery-api/client/signed/verify-state.ts";
+import { type Envelope, isNewerReport, type Report } from "#discovery-api/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { type Envelope, isNewerReport, type Report } from "#wire/signed/messages.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 
 export class FakeService {
   readonly key = new TokenKey();

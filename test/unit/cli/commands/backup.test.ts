@@ -7,13 +7,13 @@ import { createEncryptedFormat, deriveBackupKeys, PLAIN_FORMAT } from "#agent/ba
 import { BackupStore, openDestination } from "#agent/backup/backup-store.ts";
 import { scanDatabase } from "#agent/member/data/database-file.ts";
 import { NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { createDatabase } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { StoredChains } from "#test/unit/agent/backup/pieces/stored-chain.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const makeJoinUrl = (key: TokenKey): string => formatJoinUrl("http://127.0.0.1:1", key);
 

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { KEY } from "#test/unit/agent/api/test-port.ts";
 import { makeMember } from "#test/unit/agent/rules/builders.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { renderDocsPage } from "#cli/commands/docs.ts";
-import { getDocuments } from "#wire/web/documents.ts";
+import { getDocuments } from "#net/web/documents.ts";
 
 test("a section ends at the next heading of its level, not at a comment in its code", async () => {
   const text = await renderDocsPage("cluster/by-hand", "run-under-systemd");

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { waitUntilHealthy } from "#test/support/lab/etcd.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { quorate, ROOT, run } from "#test/unit/cli/support/command.ts";
-import { startTokenService } from "#test/unit/client/token-service.ts";
+import { startTokenService } from "#test/unit/discovery-api/client/token-service.ts";
 
 interface Line {
   readonly level: string;

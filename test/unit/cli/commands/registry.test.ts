@@ -7,6 +7,7 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { writePrivateFile } from "#net/pki/key-files.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
@@ -16,7 +17,6 @@ import {
   startStore,
   writeSecretFile,
 } from "#test/unit/discovery/support/start-service.ts";
-import { writePrivateFile } from "#wire/pki/key-files.ts";
 
 const ACME_FILES = ["acme/ca.test-dir/account.key", "acme/ca.test-dir/discovery.example.com.pem"];
 

@@ -1,8 +1,8 @@
 /** Mistakes that `quorate restore` finds before it contacts anything. */
 
 import { expect, it } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 
 const KEY = new TokenKey();

@@ -8,10 +8,10 @@ import { restartCluster } from "#agent/restart-cluster.ts";
 import type { SilentMember } from "#agent/rules/machine-survey.ts";
 import type { FullPlan } from "#agent/rules/recovery/confirm-plan.ts";
 import { confirmPlan, promptUser } from "#cli/support/prompt.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { SignedToken } from "#client/signed/signed-token.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 
 vi.mock("#agent/api/locate-cluster.ts", { spy: true });

@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { quorate, serveHttp } from "#test/unit/cli/support/command.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = new TokenKey();
 

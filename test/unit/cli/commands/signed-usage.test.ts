@@ -1,9 +1,9 @@
 /** Mistakes with signed tokens that the commands find before they contact anything. */
 
 import { expect, test, vi } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const KEY = new TokenKey();
 const SIGNED = `http://127.0.0.1:1/${KEY.token}`;

@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { KEY, OTHER_KEY, toPeerFlags } from "#test/unit/agent/api/test-port.ts";

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
+import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { openHarness } from "#test/unit/discovery/http/harness.ts";
 import { startService } from "#test/unit/discovery/support/start-service.ts";
-import type { TokenSummary } from "#wire/discovery/admin-api.ts";
 
 async function openService() {
   const adminKeyFile = join(createTemporaryFolder(), "key");

@@ -1,12 +1,12 @@
 /** How the flags of `quorate up` become a cluster's options. Opening the cluster fails, which ends the command. */
 import { resolve } from "node:path";
 import { beforeEach, expect, type MockInstance, test, vi } from "vitest";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { DEFAULT_FOLDER } from "#local-cluster/control-socket.ts";
 import { LocalCluster, type LocalClusterOptions } from "#local-cluster/local-cluster.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { runHere } from "../support/run-here.ts";
 
 const RESTORE = "--restore=latest --backup-from=backups";

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { WebSocket } from "ws";
+import { getAssetName } from "#net/web/assets.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { ROOT } from "#test/unit/cli/support/command.ts";
 import { startInFolder } from "#test/unit/cli/support/start-in-folder.ts";
-import { getAssetName } from "#wire/web/assets.ts";
 
 const NEEDS_RESTART = /^503 .*The documentation needs a restart/s;
 

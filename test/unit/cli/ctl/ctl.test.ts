@@ -7,10 +7,10 @@ import { readFlags } from "#cli/ctl/command-line/etcdctl-dialect.ts";
 import { CTL_ROOT } from "#cli/ctl/commands.ts";
 import { findCommand, runCtl } from "#cli/ctl/ctl.ts";
 import { GLOBAL_FLAGS } from "#cli/ctl/global-flags.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { LeaseKeepAliveResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 /**
  * Runs ctl, and returns its exit code and both output streams together.

@@ -1,8 +1,8 @@
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
 import { getCancelReason, ResumingWatch } from "#cli/ctl/resuming-watch.ts";
-import type { GrpcClient } from "#wire/client/grpc-client.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import type { GrpcClient } from "#etcd-api/client/grpc-client.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 
 test("a watch that needs a leader ends without a retry when the member has no leader", async () => {
   const calls: unknown[] = [];

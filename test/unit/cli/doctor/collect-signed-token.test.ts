@@ -1,8 +1,8 @@
 /** Doctor does not let a signed token's service choose where a request goes. */
 import { expect, test } from "vitest";
 import { querySignedToken } from "#cli/doctor/collect/token.ts";
-import type { HttpResponse } from "#wire/client/http-client.ts";
-import type { HttpRequest } from "#wire/client/outside-client.ts";
+import type { HttpResponse } from "#net/client/http-client.ts";
+import type { HttpRequest } from "#net/client/outside-client.ts";
 
 test("doctor follows no redirect from a signed token's service", async () => {
   const token = "a".repeat(48);

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readSubject } from "#cli/doctor/subject.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
-import { addChecksum } from "#wire/signed/secret-checksum.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { addChecksum } from "#discovery-api/signed/secret-checksum.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { createFolderWith, examine, listCodes } from "./support.ts";
 
 const KEY = new TokenKey(addChecksum("1".repeat(64)));

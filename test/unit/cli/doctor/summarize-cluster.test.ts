@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { error, type ReportSection } from "#cli/doctor/finding.ts";
 import { chooseClusterState } from "#cli/doctor/summarize-cluster.ts";
-import type { Verdict } from "#wire/health/judge-cluster.ts";
+import type { Verdict } from "#discovery-api/health/judge-cluster.ts";
 
 test("a cluster whose members serve clients is degraded while a peer URL refuses connections", () => {
   const health: ReportSection = {

@@ -9,8 +9,8 @@ import { diagnose } from "#cli/doctor/diagnose.ts";
 import type { DiagnoseOptions } from "#cli/doctor/diagnose-cluster.ts";
 import type { Finding } from "#cli/doctor/finding.ts";
 import { readSubject } from "#cli/doctor/subject.ts";
+import { NO_TLS } from "#net/pki/tls.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
 
 /** Writes files into a temporary folder, and returns the folder. `@DIR@` in a text becomes its path. */
 export function createFolderWith(files: Readonly<Record<string, string>> = {}): string {

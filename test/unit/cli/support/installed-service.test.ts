@@ -7,9 +7,9 @@ import { createServiceClient, findInstalledService, SERVICE_FLAGS } from "#cli/s
 import { startServing } from "#discovery/server.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { createAuthority, getKeyPairFiles, issuePair } from "#net/pki/authority.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createFolderWith } from "#test/unit/cli/doctor/support.ts";
-import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
 
 const KEY = "0123456789abcdefghij";
 

@@ -4,10 +4,10 @@ import { expect, test, vi } from "vitest";
 import { ManagedCertificate } from "#discovery/acme/managed-certificate.ts";
 import { orderCertificate } from "#discovery/acme/order-certificate.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { issueCertificate } from "#net/pki/certificate.ts";
 import { crashAtEveryStep } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { issueCertificate } from "#wire/pki/certificate.ts";
 
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
   orderCertificate: vi.fn<typeof orderCertificate>(),

@@ -7,8 +7,8 @@ import { ManagedCertificate } from "#discovery/acme/managed-certificate.ts";
 import { orderCertificate } from "#discovery/acme/order-certificate.ts";
 import { computeRenewalTime, computeRetryDelay } from "#discovery/acme/renewal-times.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { issueCertificate } from "#net/pki/certificate.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { issueCertificate } from "#wire/pki/certificate.ts";
 
 vi.mock("#discovery/acme/order-certificate.ts", () => ({
   orderCertificate: vi.fn<typeof orderCertificate>(),

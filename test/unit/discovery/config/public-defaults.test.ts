@@ -10,8 +10,8 @@ import { chooseHsts, listCaaRecords } from "#discovery/config/zones.ts";
 import { startServing } from "#discovery/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import { ensureSelfSigned } from "#net/pki/self-signed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { ensureSelfSigned } from "#wire/pki/self-signed.ts";
 
 const HOST = "discovery.example.com";
 const read = (flags: readonly string[], environment = {}) =>

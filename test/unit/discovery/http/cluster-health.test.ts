@@ -6,11 +6,11 @@ import { formatTokenList } from "#cli/commands/token/text.ts";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import type { TokenList } from "#discovery-api/messages/admin-api.ts";
+import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#discovery-api/signed/messages.ts";
+import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import type { TokenList } from "#wire/discovery/admin-api.ts";
-import { ANNOUNCEMENT_TTL_MS, type Health, type Report } from "#wire/signed/messages.ts";
-import { REPORT_INTERVAL_MS, SILENT_AFTER_MS } from "#wire/signed/reported-health.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import {
   announcement,
   descriptor,

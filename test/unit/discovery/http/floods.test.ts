@@ -1,9 +1,9 @@
 /** Input that is cheap to send and expensive to parse. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
-import { createEchoMethods } from "#test/unit/wire/grpc/support/echo.ts";
-import { grpcHeaders, headers } from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
+import { createEchoMethods } from "#test/unit/etcd-api/server/support/echo.ts";
+import { grpcHeaders, headers } from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
 import { openServer } from "./socket.ts";
 
 const chunked = (line: string): string => `${line} HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n`;

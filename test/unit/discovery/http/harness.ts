@@ -19,10 +19,10 @@ import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { createV3Methods } from "#discovery/v3/service.ts";
+import type { Methods } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import type { Methods } from "#wire/grpc/service.ts";
 
 export interface HarnessOptions {
   readonly access?: AccessOptions;

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toBearerHeader } from "#client/http/token-service.ts";
+import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { type HarnessOptions, openHarness } from "./harness.ts";
 

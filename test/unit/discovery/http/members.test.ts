@@ -1,13 +1,13 @@
 /** DNS tokens: their creation, their edits, and the records that follow from both. */
 
 import { describe, expect, test } from "vitest";
-import { TokenClient } from "#client/token-client.ts";
 import { Responder } from "#discovery/dns/responder.ts";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { editMemberList } from "#discovery/rules/dns-token.ts";
-import type { MemberChange, TokenStatus } from "#wire/discovery/token-status.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
-import { toHashedLabel } from "#wire/signed/token-domain.ts";
+import { TokenClient } from "#discovery-api/client/token-client.ts";
+import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
+import { NO_TLS } from "#net/pki/tls.ts";
 import { NOW, newCluster, rules } from "../support/make.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { form, type HarnessOptions, openHarness, readRejection } from "./harness.ts";

@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { type ClientHttp2Stream, connect } from "node:http2";
 import { expect, onTestFinished, test } from "vitest";
 import { SIZES } from "#discovery/config/memory-plan.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Watch, WatchRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { Watch, WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { openServer, type Wire } from "./socket.ts";
 
 const MEMBER = "192.0.2.1";

@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { toBearerHeader } from "#client/http/token-service.ts";
+import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import {
@@ -12,7 +13,6 @@ import {
   registration,
   report,
 } from "#test/unit/discovery/support/signed-messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { fakeConnection, form, type HarnessOptions, openHarness } from "./harness.ts";
 
 type Content = Record<string, { schema: { properties?: object } }>;

@@ -1,9 +1,9 @@
 /** An attacker who has a signed token's URL tries every route of etcd's discovery protocols. */
 import { expect, test } from "vitest";
-import { registerV3 } from "#client/v3/protocol.ts";
-import { openDiscoveryRpc } from "#client/v3/rpc.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
+import { registerV3 } from "#discovery-api/client/v3/protocol.ts";
+import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { descriptor, registration } from "../support/signed-messages.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { openServer } from "./socket.ts";

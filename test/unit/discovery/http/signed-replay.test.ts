@@ -1,9 +1,9 @@
 /** The real client signs messages, and an attacker or another service replays them. */
 import { expect, test } from "vitest";
-import { SignedToken } from "#client/signed/signed-token.ts";
-import type { HttpClient } from "#wire/client/outside-client.ts";
-import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { HttpClient } from "#net/client/outside-client.ts";
 import {
   announcement,
   DAY_MS,

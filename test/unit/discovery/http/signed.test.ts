@@ -2,16 +2,16 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toBearerHeader } from "#client/http/token-service.ts";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
 import { summarizeToken } from "#discovery/http/token-summary.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
+import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
+import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#discovery-api/signed/messages.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
-import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#wire/signed/messages.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
 import {
   DAY_MS,
   descriptor,

@@ -2,10 +2,12 @@
 
 import { once } from "node:events";
 import { expect, test } from "vitest";
+import { Setting } from "#etcd-api/server/http2/http2.ts";
+import { unary } from "#etcd-api/server/service.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { createLoggerWithSink } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { createEchoMethods, ECHO } from "#test/unit/wire/grpc/support/echo.ts";
+import { createEchoMethods, ECHO } from "#test/unit/etcd-api/server/support/echo.ts";
 import {
   call,
   data,
@@ -16,10 +18,8 @@ import {
   message,
   rstStream,
   settings,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import { unary } from "#wire/grpc/service.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 /** More than the operating system buffers for a connection. */

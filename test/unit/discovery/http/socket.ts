@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 import { type HttpServer, type HttpServerOptions, startHttpServer } from "#discovery/http/server.ts";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
 import { type Harness, type HarnessOptions, openHarness } from "./harness.ts";
 
 export interface ServerHarness extends Harness {

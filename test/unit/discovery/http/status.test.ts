@@ -1,6 +1,6 @@
 /** A token's status as JSON (`?status`), and its DNS name (`?domain`). */
 import { expect, test } from "vitest";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { listMembers } from "../support/make.ts";
 import { storeOldToken } from "../support/old-tokens.ts";
 import { fakeConnection, type HarnessOptions, openHarness } from "./harness.ts";

@@ -5,9 +5,9 @@ import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { openServerTls } from "#net/pki/server-tls.ts";
+import type { ServerTls } from "#net/pki/tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
-import { openServerTls } from "#wire/pki/server-tls.ts";
-import type { ServerTls } from "#wire/pki/tls.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 async function open(

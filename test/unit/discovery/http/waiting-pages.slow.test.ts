@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { ActivityView } from "#discovery/http/browser/activity-view.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
-import { SearchIndex } from "#wire/web/search-page.ts";
+import { SearchIndex } from "#net/web/search-page.ts";
 import { openHarness } from "./harness.ts";
 
 const SEARCH = "/docs/search?q=token";

@@ -15,11 +15,11 @@ import {
   listCurrentMembers,
 } from "#discovery/rules/signed/current-members.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
-import { deriveFoundingToken } from "#wire/signed/founding-token.ts";
-import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#wire/signed/messages.ts";
-import { parseMessage } from "#wire/signed/parse-message.ts";
-import { REPORT_INTERVAL_MS } from "#wire/signed/reported-health.ts";
-import type { Unsigned } from "#wire/signed/token-key.ts";
+import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
+import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
+import { parseMessage } from "#discovery-api/signed/parse-message.ts";
+import { REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
+import type { Unsigned } from "#discovery-api/signed/token-key.ts";
 import { catchRejection, NOW, rules } from "../support/make.ts";
 import {
   announcement,

@@ -4,7 +4,7 @@ import type { SignedMessages, Token, TokenCluster, Tombstone } from "#discovery/
 import { toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
 import { computeFootprint, estimateStoredBytes } from "#discovery/rules/footprint.ts";
 import { evaluatePurge, parseNetworks } from "#discovery/rules/purge.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import {
   buildLongValue,
   getNodeId,

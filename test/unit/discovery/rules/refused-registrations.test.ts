@@ -5,10 +5,10 @@ import {
   withRefusal,
 } from "#discovery/rules/refused-registrations.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import type { TokenStatus } from "#wire/discovery/token-status.ts";
 import { fakeConnection, readRejection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 import {

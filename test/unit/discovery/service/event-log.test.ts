@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
+import type { Report } from "#discovery-api/signed/messages.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import type { Report } from "#wire/signed/messages.ts";
 import { getNodeUrl, NOW, newCluster, newCompleteCluster, TOKEN } from "../support/make.ts";
 import { member, report } from "../support/signed-messages.ts";
 

@@ -2,11 +2,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { must } from "#lib/assert.ts";
 import { Deployment, type FrontEnd } from "#test/sim/registry/deployment.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { HOUR_MS } from "../support/make.ts";
 import { report } from "../support/signed-messages.ts";
 

@@ -6,6 +6,9 @@ import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { sumBytes } from "#discovery/service/storage-limit.ts";
+import { sumPurgeCounts } from "#discovery-api/messages/admin-api.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
@@ -13,9 +16,6 @@ import { fakeConnection, form, openHarness } from "#test/unit/discovery/http/har
 import { buildLongValue, HOUR_MS, NOW, request } from "#test/unit/discovery/support/make.ts";
 import { DAY_MS, descriptor, report } from "#test/unit/discovery/support/signed-messages.ts";
 import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-folder.ts";
-import { sumPurgeCounts } from "#wire/discovery/admin-api.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 
 const MIB = 1024 * 1024;
 const HONEST = "192.0.2.1";

@@ -5,10 +5,10 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { requireLive } from "#discovery/rules/cluster-rules.ts";
 import { estimateStoredBytes } from "#discovery/rules/footprint.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 import { buildLongValue, getNodeId, NOW, request } from "../support/make.ts";
 import {
   announcement,

@@ -12,13 +12,13 @@ import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import type { WaitOutcome, WaitRequest } from "#discovery/service/long-polls.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
+import type { Envelope } from "#discovery-api/signed/messages.ts";
+import { parseMessage } from "#discovery-api/signed/parse-message.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { STORE, selectByStore } from "#test/support/test-store.ts";
-import type { Envelope } from "#wire/signed/messages.ts";
-import { parseMessage } from "#wire/signed/parse-message.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { HeldStore } from "../support/held-store.ts";
 import {
   awaitRejection,

@@ -6,6 +6,8 @@ import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { sumBytes } from "#discovery/service/storage-limit.ts";
+import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { Machine } from "#test/sim/registry/machine.ts";
@@ -29,8 +31,6 @@ import {
   withUnreachable,
 } from "#test/unit/discovery/support/signed-messages.ts";
 import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-folder.ts";
-import { TokenKey, type Unsigned } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
 
 const MIB = 1024 * 1024;
 const token = "discovery/a" as Token;

@@ -7,6 +7,7 @@ import { openSqliteSource, SqliteTarget } from "#discovery/registry/copy/sqlite-
 import { EtcdRegistry } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
+import type { RangeQuery, RangeResult } from "#etcd-api/client/keyspace.ts";
 import { LAYOUT } from "#test/sim/registry/deployment.ts";
 import { Machine } from "#test/sim/registry/machine.ts";
 import { MemoryEtcd } from "#test/sim/registry/memory-etcd.ts";
@@ -14,7 +15,6 @@ import { VirtualTime } from "#test/sim/virtual-time.ts";
 import type { Storage } from "#test/support/crash-at-every-step.ts";
 import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import type { RangeQuery, RangeResult } from "#wire/etcd/keyspace.ts";
 
 /** `Location` is where a registry is stored: a data directory or an etcd cluster. */
 export interface CrashableStore<Location> {

@@ -8,9 +8,13 @@ import type {
   Report,
   ReportedMember,
   SignedRegistration,
-} from "#wire/signed/messages.ts";
-import type { Unsigned } from "#wire/signed/token-key.ts";
-import { deriveTokenFromKey, PUBLIC_KEY_PREFIX, SIGNATURE_CONTEXT } from "#wire/signed/verify-message.ts";
+} from "#discovery-api/signed/messages.ts";
+import type { Unsigned } from "#discovery-api/signed/token-key.ts";
+import {
+  deriveTokenFromKey,
+  PUBLIC_KEY_PREFIX,
+  SIGNATURE_CONTEXT,
+} from "#discovery-api/signed/verify-message.ts";
 
 export const DAY_MS = 86_400_000;
 

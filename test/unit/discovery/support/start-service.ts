@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { DiscoveryClient } from "#client/discovery-client.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { startSession } from "#discovery/http/console/sign-in.ts";
 import type { ConsoleOptions } from "#discovery/http/context.ts";
 import { startServing } from "#discovery/server.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveV3 } from "#test/unit/node/api/v3/support/serve.ts";

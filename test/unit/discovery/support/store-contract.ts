@@ -14,8 +14,8 @@ import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
-import { verifyMessage } from "#wire/signed/verify-message.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import {
   getNodeId,
   getNodeUrl,

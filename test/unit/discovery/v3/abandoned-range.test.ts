@@ -1,11 +1,11 @@
 /** The memory budget stops counting a connection when it closes, so nothing may keep it after that. */
 import { expect, test, vi } from "vitest";
 import { RegistryKv } from "#discovery/v3/kv.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { Lane } from "#lib/limits/scheduler.ts";
-import { message } from "#test/unit/wire/grpc/support/frames.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { KV } from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { openClient } from "../http/http2-client.ts";
 import { openServer } from "../http/socket.ts";
 

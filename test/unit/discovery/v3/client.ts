@@ -5,8 +5,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import type { DiscoveryV3Config } from "#discovery-api/client/v3/config.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   type PutRequest,
   PutRequestSchema,
@@ -18,7 +18,7 @@ import {
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
 
 export const utf8 = (text: string): Uint8Array => Buffer.from(text);
 

@@ -3,6 +3,17 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { trackWatches, type Watches } from "#discovery/v3/watch-stream.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import {
+  PutRequestSchema,
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  type RangeResponse,
+  type WatchCreateRequest,
+  WatchRequestSchema,
+  type WatchResponse,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Setting } from "#etcd-api/server/http2/http2.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { selectByStore } from "#test/support/test-store.ts";
 import {
@@ -13,19 +24,8 @@ import {
   rstStream,
   settings,
   windowUpdate,
-} from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
-import { Setting } from "#wire/grpc/http2/http2.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import {
-  PutRequestSchema,
-  RangeRequest_SortOrder,
-  RangeRequest_SortTarget,
-  type RangeResponse,
-  type WatchCreateRequest,
-  WatchRequestSchema,
-  type WatchResponse,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
 import { BASE_URL, getNodeId, getNodeUrl, listMembers, request } from "../support/make.ts";
 import { storeOldToken } from "../support/old-tokens.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { DiscoveryV3Config } from "#client/v3/config.ts";
+import type { DiscoveryV3Config } from "#discovery-api/client/v3/config.ts";
 import { readNodeFile } from "#etcd-core/config/node-file.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";

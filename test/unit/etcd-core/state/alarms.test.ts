@@ -1,9 +1,9 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { AlarmMemberSchema, AlarmType } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Alarms } from "#etcd-core/state/v3-machine.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { AlarmMemberSchema, AlarmType } from "#wire/proto/gen/rpc_pb.ts";
 import { unknownEnum } from "./mvcc/support/requests.ts";
 
 const { NONE: none, NOSPACE: nospace, CORRUPT: corrupt } = AlarmType;

@@ -1,14 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
-import type { V3Command } from "#etcd-core/state/command.ts";
-import {
-  checkApplied,
-  checkProposal,
-  checkReads,
-  needsCurrentAuthState,
-} from "#etcd-core/state/permissions.ts";
-import type { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
+import type { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
 import {
   AlarmRequest_AlarmAction,
   AlarmRequestSchema,
@@ -28,8 +20,16 @@ import {
   type RequestOp,
   RequestOpSchema,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { type AuthCaller, NOBODY } from "#etcd-core/state/auth/caller.ts";
+import type { V3Command } from "#etcd-core/state/command.ts";
+import {
+  checkApplied,
+  checkProposal,
+  checkReads,
+  needsCurrentAuthState,
+} from "#etcd-core/state/permissions.ts";
 import type { Fields } from "./mvcc/support/requests.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 

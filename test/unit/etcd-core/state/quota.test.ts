@@ -1,13 +1,13 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { estimateQuotaCost } from "#etcd-core/state/v3-machine.ts";
 import {
   DeleteRangeRequestSchema,
   LeaseGrantRequestSchema,
   PutRequestSchema,
   RequestOpSchema,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { estimateQuotaCost } from "#etcd-core/state/v3-machine.ts";
 
 const put = create(PutRequestSchema, { key: new Uint8Array(3), value: new Uint8Array(10) });
 const op = create(RequestOpSchema, { request: { case: "requestPut", value: put } });

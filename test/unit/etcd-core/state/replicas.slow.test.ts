@@ -6,9 +6,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
-import { runToEnd } from "#lib/limits/steps.ts";
-import type { InternalRaftRequest } from "#wire/proto/gen/raft_internal_pb.ts";
+import type { InternalRaftRequest } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import {
   CompareSchema,
   DeleteRangeRequestSchema,
@@ -18,9 +16,11 @@ import {
   RequestOpSchema,
   type TxnRequest,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3RequestInits } from "#wire/proto/v3-requests.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits } from "#etcd-api/proto/v3-requests.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { asEnum } from "./mvcc/support/arbitrary.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 

@@ -1,7 +1,7 @@
 /** Members diverge unless they reject the same transactions as the etcd of their cluster version. */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { RequestOpSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { RequestOpSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 
 const put = create(RequestOpSchema, { request: { case: "requestPut", value: { key: bytes("a") } } });

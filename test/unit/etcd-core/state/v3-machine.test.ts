@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { ClusterVersionSetRequestSchema } from "#wire/proto/gen/membership_pb.ts";
-import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
+import { ClusterVersionSetRequestSchema } from "#etcd-api/proto/gen/membership_pb.ts";
+import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import {
   AlarmRequest_AlarmAction,
   AlarmRequestSchema,
@@ -15,8 +15,8 @@ import {
   ResponseHeaderSchema,
   type TxnRequest,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { type Fields, unknownEnum } from "./mvcc/support/requests.ts";
 import { buildRaftRequest, bytes, Member } from "./support/member.ts";
 

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { encodeMetadata } from "#etcd-api/proto/metadata.ts";
 import { readContents, readMarks } from "#etcd-core/wal/contents.ts";
 import { RecordEncoder } from "#etcd-core/wal/encoder.ts";
 import type { SnapshotMark, WalWrite } from "#etcd-core/wal/interfaces.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
-import { encodeMetadata } from "#wire/proto/metadata.ts";
 import {
   buildEntries,
   buildEntry,

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
+import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { describeEntry, describeRecord } from "#etcd-core/wal/describe.ts";
 import { encodeMark, RecordType } from "#etcd-core/wal/record.ts";
 import { confChangeV1, confChangeV2 } from "#raft/conf.ts";
 import { toConfChangeEntry } from "#raft/conf-entry.ts";
 import { type Entry, EntryType } from "#raft/message.ts";
 import { encodeEntry, encodeHardState } from "#raft/raftpb.ts";
-import { request } from "#test/unit/wire/proto/support/requests.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
+import { request } from "#test/unit/etcd-api/proto/support/requests.ts";
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 const normal = (data: Uint8Array): Entry => ({ type: EntryType.normal, term: 2, index: 9, data });

@@ -22,10 +22,10 @@ import { writeCredentials } from "#agent/tls/write-credentials.ts";
 import { withStoppedMember } from "#cli/ctl/stopped-member.ts";
 import { InstalledService } from "#cli/support/installed-service.ts";
 import { collectServiceFiles, restoreServiceFiles } from "#discovery/registry/sqlite/service-files.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { readForeignFile, withPinnedFolder } from "#lib/files/foreign-files.ts";
+import { createAuthority, getKeyPairFiles, issuePair, renewCertificate } from "#net/pki/authority.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { createAuthority, getKeyPairFiles, issuePair, renewCertificate } from "#wire/pki/authority.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const USER = 54_321;
 const DAY_MS = 86_400_000;

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getAddressLane, getLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
 import { MANY_NETWORKS } from "#lib/limits/turn-order.ts";
-import { openListener } from "#test/unit/wire/server/open-listener.ts";
+import { openListener } from "#test/unit/net/server/open-listener.ts";
 
 let now = 0;
 let addresses = 0;

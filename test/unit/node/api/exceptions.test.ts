@@ -2,17 +2,17 @@
 
 import { ServerResponse } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { PutRequestSchema, WatchRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { InvariantError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { encodeGrpcCalls } from "#test/rigs/attacks/requests.ts";
 import { connectWebSocket } from "#test/support/web-socket.ts";
-import { data, message } from "#test/unit/wire/grpc/support/frames.ts";
-import { RawClient } from "#test/unit/wire/grpc/support/raw-client.ts";
-import { serve } from "#test/unit/wire/grpc/support/serving.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { PutRequestSchema, WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import { data, message } from "#test/unit/etcd-api/server/support/frames.ts";
+import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
+import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
 import { servePeers } from "../peer/support/handler.ts";
 import { openProxy } from "../proxy/support.ts";
 import { serveApi } from "./v2/support/serve.ts";

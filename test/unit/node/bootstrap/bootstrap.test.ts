@@ -2,14 +2,14 @@ import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
 import { bootstrap, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
-import { startTokenService } from "#test/unit/client/token-service.ts";
-import { computeClusterId, computeMemberId } from "#wire/proto/member-id.ts";
+import { startTokenService } from "#test/unit/discovery-api/client/token-service.ts";
 import { createRecordingLogger, fakeClusterClient, fakeResolver, member, NOBODY } from "./support.ts";
 
 const dataDir = (): string => join(mkdtempSync(join(tmpdir(), "bootstrap-")), "data");

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import {
   checkAdvertised,
   checkUnique,
   getOwnPeerUrls,
   parseStaticCluster,
 } from "#node/bootstrap/cluster-checks.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { createRecordingLogger, fakeResolver } from "./support.ts";
 
 const cluster = (text: string) => parseStaticCluster(text, "t");

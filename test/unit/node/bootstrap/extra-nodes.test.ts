@@ -1,11 +1,11 @@
 /** Nodes that find their token full, against the real service. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { DiscoveryClient } from "#client/discovery-client.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { rejectRequest } from "#discovery/rules/rejection.ts";
 import { startServing } from "#discovery/server.ts";
 import { Discovery } from "#discovery/service/service.ts";
+import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { bootstrap, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { parseStaticCluster } from "#node/bootstrap/cluster-checks.ts";
 import { joinExisting } from "#node/bootstrap/join-existing.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import {
   createRecordingLogger,
   fakeClusterClient,

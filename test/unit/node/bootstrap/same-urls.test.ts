@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
-import { RetryingResolver } from "#wire/client/retrying-resolver.ts";
 import { createRecordingLogger, fakeResolver } from "./support.ts";
 
 const HOSTS = fakeResolver(

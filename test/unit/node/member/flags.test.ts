@@ -1,11 +1,11 @@
 /** The flags for a member's storage and background tasks, whose effects a client does not see at once. */
 import { create } from "@bufbuild/protobuf";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { CompactionRequestSchema, PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
 import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { FileWal } from "#etcd-core/wal/file-wal.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { CompactionRequestSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { failIfBootstrapped, joinCluster, Lab, newCluster, write } from "./running.ts";
 
 const NO_FSYNC = "--unsafe-no-fsync";

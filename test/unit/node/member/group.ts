@@ -2,6 +2,7 @@
  * Replicas in one process. The test controls message delivery, write completion and time, and can inspect all effects.
  */
 
+import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import { buildFoundingEntries, foundCluster } from "#etcd-core/members/founding.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
@@ -13,7 +14,6 @@ import { EMPTY_HARD_STATE, type Entry, type Message, type Snapshot } from "#raft
 import type { MemoryBackend } from "#test/support/memory-backend.ts";
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
-import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 
 /** The length of a tick, in milliseconds. */
 export const TICK_MS = 100;

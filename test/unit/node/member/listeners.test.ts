@@ -7,6 +7,8 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
+import type { TlsSide } from "#net/pki/tls.ts";
+import type { Listener } from "#net/server/listener.ts";
 import {
   openClientListeners,
   openMetricsListeners,
@@ -17,8 +19,6 @@ import {
 } from "#node/member/listeners.ts";
 import { openTlsSide } from "#node/member/node-tls.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
-import type { TlsSide } from "#wire/pki/tls.ts";
-import type { Listener } from "#wire/server/listener.ts";
 
 /** These tests never read the files, so they need not exist. */
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
+import type { ServerTls, TlsSide } from "#net/pki/tls.ts";
+import { describeTlsError } from "#net/pki/tls-error.ts";
+import { TlsAcceptor } from "#net/server/tls-handshake.ts";
 import { openTlsSide, type SideOptions } from "#node/member/node-tls.ts";
 import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
-import type { ServerTls, TlsSide } from "#wire/pki/tls.ts";
-import { describeTlsError } from "#wire/pki/tls-error.ts";
-import { TlsAcceptor } from "#wire/server/tls-handshake.ts";
 
 let lines: string[] = [];
 beforeEach(() => {

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Registry } from "@prometheus-io/client";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { foundCluster } from "#etcd-core/members/founding.ts";
@@ -14,7 +15,6 @@ import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { createNodeMetrics } from "#node/member/node-metrics.ts";
 import { type RunningNode, startNode } from "#node/member/start.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 import { put } from "./group.ts";
 
 /** A leadership transfer is abandoned after one election timeout. This one outlasts a stall of the process or disk. */

@@ -4,6 +4,13 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import {
+  DeleteRangeRequestSchema,
+  PutRequestSchema,
+  RangeRequestSchema,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3RequestInits, V3Requests } from "#etcd-api/proto/v3-requests.ts";
 import { readMembers } from "#etcd-core/cluster/member-buckets.ts";
 import { createAddedMember } from "#etcd-core/members/founding.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
@@ -13,9 +20,6 @@ import { must } from "#lib/assert.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { RequestOutcome } from "#node/replica/effects.ts";
 import { copyBackend, openV3 } from "#test/support/v3-state.ts";
-import { DeleteRangeRequestSchema, PutRequestSchema, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3RequestInits, V3Requests } from "#wire/proto/v3-requests.ts";
 import { EMPTY, Group, type Node, put as v2Put } from "./group.ts";
 
 const put = (key: string, value: string, lease = 0n): V3Requests["put"] =>

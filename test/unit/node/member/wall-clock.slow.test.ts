@@ -4,12 +4,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { LeaseGrantRequestSchema, PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { JwtTokens } from "#etcd-core/state/auth/jwt-tokens.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { createOneMemberNode } from "#test/support/one-member-node.ts";
 import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";
-import { LeaseGrantRequestSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { Lab, newCluster, read, waitUntil } from "./running.ts";
 
 const TEN_DAYS_MS = 10 * 86_400_000;

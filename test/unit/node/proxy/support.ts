@@ -3,6 +3,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
+import { parseDialTarget } from "#net/client/dial-target.ts";
+import { Listener } from "#net/server/listener.ts";
 import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
 import type { Endpoint } from "#node/proxy/endpoints.ts";
 import { createProxyMetrics, type ProxyMetrics } from "#node/proxy/metrics.ts";
@@ -11,8 +13,6 @@ import { createHandler } from "#node/proxy/start.ts";
 import { Tunnels } from "#node/proxy/tunnel.ts";
 import { Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
 import { getFreePort } from "#test/support/ports.ts";
-import { parseDialTarget } from "#wire/client/dial-target.ts";
-import { Listener } from "#wire/server/listener.ts";
 
 export interface FakeMember {
   readonly url: string;

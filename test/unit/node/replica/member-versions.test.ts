@@ -1,5 +1,6 @@
 /** Replicas that follow the versions of their neighbours. A pinned replica stands in for an etcd. */
 import { expect, test } from "vitest";
+import { decodePayload } from "#etcd-api/proto/payload.ts";
 import { choosePresentedVersion, getVersionRange } from "#etcd-core/cluster/presented-version.ts";
 import type { ReplicatedState } from "#etcd-core/cluster/replicated-state.ts";
 import { decideVersion } from "#etcd-core/cluster/version.ts";
@@ -9,7 +10,6 @@ import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { MemberVersions } from "#node/replica/member-versions.ts";
 import type { ReplicaSettings } from "#node/replica/replica-options.ts";
 import { EntryType } from "#raft/message.ts";
-import { decodePayload } from "#wire/proto/payload.ts";
 import { EMPTY, Group, NO_REQUEST, type Node } from "../member/group.ts";
 
 /** More than the time between the leader's version checks. */

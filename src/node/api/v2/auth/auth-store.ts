@@ -4,12 +4,12 @@
  */
 
 import type { Logger } from "pino";
+import { EMPTY_REQUEST, type Request } from "#etcd-api/proto/request.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import { compareAsBytes, getBaseName } from "#etcd-core/state/v2store/path.ts";
 import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { Passwords } from "#node/api/passwords.ts";
-import { EMPTY_REQUEST, type Request } from "#wire/proto/request.ts";
 import { parseFirstJsonValue } from "../json-value.ts";
 import type { V2Node } from "../v2-node.ts";
 import { nowNanoseconds } from "../wall-clock.ts";

@@ -4,17 +4,17 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
 import {
   type CampaignRequest,
   Election,
   type LeaderKey,
   LeaderKeySchema,
-} from "#wire/proto/gen/election_pb.ts";
-import type { KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import { type ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/election_pb.ts";
+import type { KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import type { V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";
 import type { MethodTable } from "../method-table.ts";

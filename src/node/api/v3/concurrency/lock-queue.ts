@@ -5,11 +5,8 @@
  */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { logBug } from "#lib/log/log-bug.ts";
-import { awaitWholeMessage, type ServerCall } from "#wire/grpc/service.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { type KeyValue } from "#wire/proto/gen/kv_pb.ts";
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -26,9 +23,12 @@ import {
   TxnRequestSchema,
   type TxnResponse,
   TxnResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import type { EncodedMessage } from "#wire/proto/pieces.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { EncodedMessage } from "#etcd-api/proto/pieces.ts";
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { awaitWholeMessage, type ServerCall } from "#etcd-api/server/service.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { logBug } from "#lib/log/log-bug.ts";
 import type { V3Context } from "../context.ts";
 import type { Kv } from "../kv.ts";
 import { grantLease } from "../lease.ts";

@@ -1,12 +1,12 @@
 /** `v3lockpb.Lock`. Source: etcd `server/etcdserver/api/v3lock/lock.go`, `client/v3/concurrency/mutex.go`. */
 
 import { create } from "@bufbuild/protobuf";
+import { Lock } from "#etcd-api/proto/gen/lock_pb.ts";
+import { RangeRequestSchema, type ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { Lock } from "#wire/proto/gen/lock_pb.ts";
-import { RangeRequestSchema, type ResponseHeader } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { holdRequest } from "../hold-request.ts";
 import type { MethodTable } from "../method-table.ts";
 import {

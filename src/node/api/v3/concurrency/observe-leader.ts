@@ -1,11 +1,11 @@
 /** Streams the current leader of an election and each change. Source: etcd `client/v3/concurrency/election.go`. */
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import type { LeaderResponseSchema } from "#etcd-api/proto/gen/election_pb.ts";
+import { Event_EventType, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import type { LeaderResponseSchema } from "#wire/proto/gen/election_pb.ts";
-import { Event_EventType, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import type { PacedWriter } from "../paced-writer.ts";
 import { WatchIterator } from "../watch/watch-iterator.ts";

@@ -1,13 +1,13 @@
 /** The `ServerCall` that handlers see for a unary or streaming request from the JSON gateway or the web UI. */
 
+import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { MethodMetrics } from "#etcd-api/server/call-host.ts";
+import type { MetadataName } from "#etcd-api/server/request-head.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { BudgetAccount } from "#lib/limits/memory-budget.ts";
 import { Reservation } from "#lib/limits/reservation.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { MethodMetrics } from "#wire/grpc/call-host.ts";
-import type { MetadataName } from "#wire/grpc/request-head.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { Code, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 
 export interface GatewayCallOptions {
   /** The method's path, for example `/etcdserverpb.KV/Range`. */

@@ -2,11 +2,12 @@
  * The differences between grpc-gateway 1, which etcd uses up to 3.5, and grpc-gateway 2. Source: grpc-gateway
  * `runtime/errors.go`, `runtime/handler.go`.
  */
+
+import { isVersionAtLeast } from "#etcd-api/proto/etcd-version.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
 import { http } from "#lib/node-http.ts";
 import { type ApiResponse, jsonResponse, plainError } from "#node/api/http/response.ts";
-import { isVersionAtLeast } from "#wire/proto/etcd-version.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 import { grpcCodeToHttpStatus } from "./http-status.ts";
 
 export interface GatewayDialect {

@@ -6,14 +6,14 @@
 import type { Readable, Writable } from "node:stream";
 import type { DescMessage } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
+import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerStream } from "#etcd-api/server/service.ts";
+import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { EMPTY_BYTES } from "#lib/bytes/bytes.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, type JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { type HeaderList, JSON_HEADERS } from "#node/api/http/response.ts";
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import { Code, messageTooLarge, RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import { GatewayCall, type GatewayCallOptions } from "./gateway-call.ts";
 import type { GatewayDialect } from "./gateway-dialect.ts";
 import { createRequestSplitter, encodeJsonRequest, UNEXPECTED_END } from "./json-request.ts";

@@ -1,5 +1,5 @@
 /** Maps gRPC codes to HTTP statuses. Source: grpc-gateway `runtime/errors.go` (HTTPStatusFromCode). */
-import { Code } from "#wire/proto/rpc-error.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 
 const STATUSES: Readonly<Record<Code, number>> = {
   [Code.ok]: 200,

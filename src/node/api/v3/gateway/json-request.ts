@@ -11,12 +11,12 @@ import {
   type JsonValue,
   ScalarType,
 } from "@bufbuild/protobuf";
+import { DEPTH_MAX, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import type { Steps } from "#lib/limits/steps.ts";
 import { truncate } from "#lib/truncate.ts";
 import { JsonSplitter } from "#node/api/http/json-splitter.ts";
-import { DEPTH_MAX, encodeMessage } from "#wire/proto/codec.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 /**
  * A request may contain one JSON value for this many bytes of the size limit, which makes 16,384 values by default.

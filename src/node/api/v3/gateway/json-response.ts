@@ -12,11 +12,11 @@ import {
   toJson,
 } from "@bufbuild/protobuf";
 import { base64Encode } from "@bufbuild/protobuf/wire";
+import { decodeMessage, getFieldsByNumber } from "#etcd-api/proto/codec.ts";
+import { Reader, Writer } from "#etcd-api/proto/wire.ts";
 import { must } from "#lib/assert.ts";
 import { decodeRawText } from "#lib/bytes/raw-text.ts";
 import { toGoJsonString } from "#lib/go/json.ts";
-import { decodeMessage, getFieldsByNumber } from "#wire/proto/codec.ts";
-import { Reader, Writer } from "#wire/proto/wire.ts";
 
 const SHORT_MESSAGE_BYTES = 8192;
 /** A multiple of three, so that only the last part of a value has base64 padding. */

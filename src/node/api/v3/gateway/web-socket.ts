@@ -10,7 +10,7 @@ import type { WebSocket, WebSocketServer } from "ws";
 import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
 import { loadLate } from "#lib/load-late.ts";
-import type { Upgrade } from "#wire/server/upgrade.ts";
+import type { Upgrade } from "#net/server/upgrade.ts";
 
 export interface WebSocketStream {
   /** The client's messages, each followed by a newline. */

@@ -1,12 +1,12 @@
 /** A watch inside the server, whose consumer pulls one batch of events at a time. */
 
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import type { Event } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import type { WatchOptions } from "#etcd-core/state/mvcc/watch-group.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
-import type { ServerCall } from "#wire/grpc/service.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import type { Event } from "#wire/proto/gen/kv_pb.ts";
-import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
 import type { V3Context } from "../context.ts";
 import { chargeHeldBytes } from "../hold-request.ts";
 import type { OpenStream, OpenStreams } from "../open-streams.ts";

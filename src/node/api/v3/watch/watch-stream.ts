@@ -4,23 +4,23 @@
  * (serverWatchStream), `server/mvcc/watcher.go`.
  */
 
-import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
-import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
-import { concatBytes } from "#lib/bytes/bytes.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { clampTimerMs } from "#lib/timer-ms.ts";
-import type { ServerStream } from "#wire/grpc/service.ts";
-import { toRpcStatus } from "#wire/grpc/to-rpc-status.ts";
-import { encodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { formatGoRpcError } from "#wire/proto/format-go-rpc-error.ts";
+import { encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { formatGoRpcError } from "#etcd-api/proto/format-go-rpc-error.ts";
 import {
   WatchCreateRequest_FilterType as FilterType,
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { ServerStream } from "#etcd-api/server/service.ts";
+import { toRpcStatus } from "#etcd-api/server/to-rpc-status.ts";
+import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
+import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
+import { concatBytes } from "#lib/bytes/bytes.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { clampTimerMs } from "#lib/timer-ms.ts";
 import { needsLeader } from "../call-checks.ts";
 import { GRPC_OVERHEAD_BYTES, type V3Context } from "../context.ts";
 import { holdRequest } from "../hold-request.ts";

@@ -1,13 +1,13 @@
 /** Removes the values that differ between any two clusters: IDs, terms and remaining lease times. */
 
-import { toNumber } from "#wire/proto/codec.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
 import {
   type LeaseLeasesResponse,
   type LeaseTimeToLiveResponse,
   type MemberListResponse,
   type ResponseHeader,
   type WatchResponse,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
 import { formatMessage, type RpcName } from "./rpcs.ts";
 import type { RpcReply } from "./server.ts";
 

@@ -1,9 +1,9 @@
 /** Generates valid and invalid v3 requests from a seed and the reference server's responses. */
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
+import { type Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { createSeededRandom, type Random } from "#test/support/random.ts";
-import { type Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
 import { buildCall, type RpcCall } from "./rpcs.ts";
 
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "latin1"));

@@ -1,7 +1,7 @@
 /** The unary calls of the v3 API that are compared. */
 import type { DescMethod, MessageInitShape } from "@bufbuild/protobuf";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { Auth, Cluster, KV, Lease, Maintenance } from "#wire/proto/gen/rpc_pb.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Auth, Cluster, KV, Lease, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 
 const METHODS = { ...KV.method, ...Lease.method, ...Cluster.method, ...Maintenance.method, ...Auth.method };
 

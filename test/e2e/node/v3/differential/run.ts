@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
+import { decodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
+import { CompactionRequestSchema, type HashKVResponse } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { unreachable } from "#lib/assert.ts";
-import { decodeMessage, toNumber } from "#wire/proto/codec.ts";
-import { CompactionRequestSchema, type HashKVResponse } from "#wire/proto/gen/rpc_pb.ts";
 import { formatEvents, getResponseRevision, toComparable } from "./compare.ts";
 import { Generator, type Step } from "./generator.ts";
 import { buildCall, formatMessage } from "./rpcs.ts";

@@ -2,7 +2,7 @@
 
 import { type MessageInitShape } from "@bufbuild/protobuf";
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
-import { decodeMessage, encodeMessage, toNumber } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage, toNumber } from "#etcd-api/proto/codec.ts";
 import {
   AuthenticateRequestSchema,
   LeaseKeepAliveRequestSchema,
@@ -11,8 +11,8 @@ import {
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { RPCS, type RpcCall } from "./rpcs.ts";
 
 /** A response takes at most 7 s, so a later one counts as missing. */

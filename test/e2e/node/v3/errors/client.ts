@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { type CallOptions, Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 
-const PROTOS = join(import.meta.dirname, "../../../../../src/wire/proto");
+const PROTOS = join(import.meta.dirname, "../../../../../src/etcd-api/proto");
 const FILES = ["rpc.proto", "lock.proto", "election.proto"];
 const ANSWER_MS = 10_000;
 

@@ -3,6 +3,10 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildCluster } from "#agent/backup/jobs/replay-jobs.ts";
 import { JOIN_LOCK_KEY, JOIN_RECORD_KEY, LEFT_KEY } from "#agent/rules/membership/join-record.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { AlarmRequest_AlarmAction, AlarmType, Compare_CompareTarget } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { EntryType } from "#raft/message.ts";
@@ -17,10 +21,6 @@ import {
   txnOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { loadSnapshot } from "#test/unit/etcd-core/state/support/v3-model.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { AlarmRequest_AlarmAction, AlarmType, Compare_CompareTarget } from "#wire/proto/gen/rpc_pb.ts";
 import { type History, NEW_CLUSTER, storeMember } from "./stored-machine.ts";
 
 async function build(history: History, revision = 2e12) {

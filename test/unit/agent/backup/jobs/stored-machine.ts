@@ -3,6 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MachineDisk, type MachineDiskOptions } from "#agent/real-disk.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { buildFoundingEntries, foundCluster } from "#etcd-core/members/founding.ts";
 import type { Wal } from "#etcd-core/wal/interfaces.ts";
@@ -14,9 +17,6 @@ import { type Entry, EntryType } from "#raft/message.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openV3 } from "#test/support/v3-state.ts";
 import { applyEntry, type Request, takeSnapshot } from "#test/unit/etcd-core/state/support/v3-model.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const PEER_URLS = ["http://localhost:2380"];
 export const KEY = new TokenKey();

@@ -6,12 +6,12 @@ import { fetchBackup } from "#agent/backup/jobs/backup-jobs.ts";
 import { encodeLeaseRecord, encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { checkSnapshot, readDatabaseFile } from "#agent/member/data/database-file.ts";
 import { chooseListed, getAppliedPieces } from "#agent/rules/backups/restore-target.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
 import { createDatabase } from "../jobs/stored-machine.ts";
 import { deleteEvent, KEYS, putEvent, StoredChains, toRecord } from "./stored-chain.ts";
 

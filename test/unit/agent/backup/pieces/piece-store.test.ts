@@ -9,8 +9,8 @@ import {
   findContinuousRange,
 } from "#agent/rules/backups/restore-target.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 import { MemoryDestination } from "../memory-destination.ts";
 import { encodeEvents, getArrival, KEYS, putEvent, START, StoredChains, toRecord } from "./stored-chain.ts";
 

@@ -7,11 +7,11 @@ import { readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
-import type { MemberConnection } from "#wire/etcd/member-connection.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { LeaseSchema } from "#wire/proto/gen/lease_pb.ts";
-import { Lease, type WatchRequest, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code, messageTooLarge, RpcError } from "#wire/proto/rpc-error.ts";
+import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";
+import { Lease, type WatchRequest, WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, messageTooLarge, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { collectBytes } from "../memory-destination.ts";
 import { encodeEvents, putEvent, START } from "./stored-chain.ts";
 

@@ -7,12 +7,12 @@ import { encodeRecord } from "#agent/backup/pieces/piece-format.ts";
 import { PieceStore } from "#agent/backup/pieces/piece-store.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { type Event, Event_EventType, EventSchema, type KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { withHash } from "#etcd-core/storage/snapshot-file.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { type Event, Event_EventType, EventSchema, type KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 export const KEYS = deriveBackupKeys(new TokenKey("2".repeat(64)));
 export const START = Date.parse("2026-01-31T08:00:00Z");

@@ -2,6 +2,7 @@ import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "n
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readData } from "#agent/member/data/read-data.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { lockDataDir } from "#etcd-core/data-dir/data-dir-lock.ts";
 import { encodeMemberContext, encodePromoteContext } from "#etcd-core/members/member-json.ts";
 import { confChangeV1 } from "#raft/conf.ts";
@@ -16,7 +17,6 @@ import {
 } from "#test/unit/agent/backup/jobs/stored-machine.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
 import { writeBbolt } from "#test/unit/etcd-core/storage/support/files.ts";
-import { formatId } from "#wire/proto/member-id.ts";
 
 const IDS = { clusterId: formatId(OLD_CLUSTER.id), memberId: formatId(OLD_MEMBER.id) };
 

@@ -4,10 +4,10 @@ import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { withOwnCredentials } from "#agent/tls/own-credentials.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 

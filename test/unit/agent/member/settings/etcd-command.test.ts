@@ -5,10 +5,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { EtcdCommand, NO_QUOTA } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { formatJoinUrl, toPageUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl, toPageUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const TOKEN_URL = "http://service/token";
 const STATE = { "initial-cluster-state": "existing" };

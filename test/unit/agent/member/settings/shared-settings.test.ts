@@ -6,11 +6,11 @@ import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
+import { parseRevokedSerials } from "#net/pki/revocation-list.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { parseRevokedSerials } from "#wire/pki/revocation-list.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 

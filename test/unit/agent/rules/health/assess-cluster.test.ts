@@ -5,8 +5,8 @@ import type { Lineage } from "#agent/rules/lineage.ts";
 import type { DataStatus, MemberStatus } from "#agent/rules/machine-status.ts";
 import type { AnsweringMachine, ConnectionFailure, PeerProbeResult } from "#agent/rules/machine-survey.ts";
 import type { OpenAttempt } from "#agent/rules/recovery/attempt.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
 
 const NOW = 1_000_000;
 const REFUSED: ConnectionFailure = { type: "refused", text: "connection refused" };

@@ -5,7 +5,7 @@ import { decideJoin, type Newcomer } from "#agent/rules/membership/decide-join.t
 import { getAlarmAdvice } from "#agent/rules/membership/join-record.ts";
 import { type AssessedSurvey, assessSurvey, type Liveness } from "#agent/rules/membership/liveness.ts";
 import type { PeerTraffic } from "#agent/rules/membership/peer-traffic.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 type TimedSurvey = Parameters<typeof assessSurvey>[1];
 

@@ -9,7 +9,7 @@ import {
   rejectIfUnused,
 } from "#agent/rules/membership/decide-restart.ts";
 import { assessSurvey } from "#agent/rules/membership/liveness.ts";
-import type { ReportedMember } from "#wire/signed/messages.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 
 const member = (id: number, url = `http://m${id}:2380`): ReportedMember => ({
   id: String(id),

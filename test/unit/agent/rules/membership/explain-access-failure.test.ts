@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { classifyClientFailure, classifyPeerFailure } from "#agent/member/cluster-access.ts";
 import { explainAccessFailure, hidesClientUrls } from "#agent/rules/membership/explain-access-failure.ts";
-import { WrongMemberError } from "#wire/etcd/member-connection.ts";
+import { WrongMemberError } from "#etcd-api/client/member-connection.ts";
 
 const classifyClient = (message: string, url = "https://a:2379") =>
   classifyClientFailure(new Error(message), url);

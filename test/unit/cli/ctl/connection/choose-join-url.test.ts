@@ -3,9 +3,9 @@ import { ETCDCTL_DIALECT, readFlags } from "#cli/ctl/command-line/etcdctl-dialec
 import { chooseJoinUrl } from "#cli/ctl/connection/choose-join-url.ts";
 import { resolveClientOptions } from "#cli/ctl/connection/client-options.ts";
 import { type CtlInvocation, GLOBAL_FLAGS } from "#cli/ctl/global-flags.ts";
-import { formatJoinUrl } from "#client/signed/join-url.ts";
+import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type Environment, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const JOIN_URL = formatJoinUrl("http://127.0.0.1:1", new TokenKey());
 

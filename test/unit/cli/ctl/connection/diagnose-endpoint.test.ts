@@ -5,11 +5,11 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { diagnoseEndpoint } from "#cli/ctl/connection/diagnose-endpoint.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import { NO_TLS } from "#net/pki/tls.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
 
 const PLAIN = openTlsFiles(NO_TLS);
 

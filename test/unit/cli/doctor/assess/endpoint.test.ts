@@ -3,8 +3,8 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { assessEndpoint } from "#cli/doctor/assess/endpoint.ts";
 import type { OtherServer } from "#cli/support/identify-server.ts";
-import type { ProbeResult } from "#wire/client/probe-connection.ts";
-import { MemberSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { MemberSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { ProbeResult } from "#net/client/probe-connection.ts";
 
 const URL = "http://10.0.0.1:2379";
 const MEMBER = create(MemberSchema, { ID: 0xabcn, name: "infra1", clientURLs: [URL] });

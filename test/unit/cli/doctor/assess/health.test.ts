@@ -8,7 +8,7 @@ import {
   ResponseHeaderSchema,
   type StatusResponse,
   StatusResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
 
 const NOW = new Date("2026-03-01T12:00:00Z");
 

@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import type { JoinRecord } from "#agent/rules/membership/join-record.ts";
 import { assessJoinProgress } from "#cli/doctor/assess/health.ts";
-import { MemberSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { MemberSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 
 const peerUrls = ["http://d:2380"];
 const MEMBERS = {

@@ -7,7 +7,7 @@ import { parseAbout } from "#cli/doctor/collect/outside.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
 import { startServing } from "#discovery/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { createAuthority, getKeyPairFiles, issuePair } from "#wire/pki/authority.ts";
+import { createAuthority, getKeyPairFiles, issuePair } from "#net/pki/authority.ts";
 import { createFolderWith, examine, getFreeUrl, listCodes } from "../support.ts";
 
 const URL = "https://discovery.example.com";

@@ -5,8 +5,12 @@ import { assessSignedToken, type SignedFacts } from "#cli/doctor/assess/signed-t
 import { addVerdict } from "#cli/doctor/assess/verdict.ts";
 import { diagnosePeers, diagnoseToken } from "#cli/doctor/diagnose-cluster.ts";
 import type { ReportSection } from "#cli/doctor/finding.ts";
-import { verifyState } from "#client/signed/verify-state.ts";
+import { verifyState } from "#discovery-api/client/signed/verify-state.ts";
+import type { Health } from "#discovery-api/signed/messages.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { RefusedError } from "#lib/errors.ts";
+import { openTlsFiles } from "#net/pki/client-tls.ts";
+import { NO_TLS } from "#net/pki/tls.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import {
   announcement,
@@ -14,10 +18,6 @@ import {
   reportWithHealth,
   withUnreachable,
 } from "#test/unit/discovery/support/signed-messages.ts";
-import { openTlsFiles } from "#wire/pki/client-tls.ts";
-import { NO_TLS } from "#wire/pki/tls.ts";
-import type { Health } from "#wire/signed/messages.ts";
-import { TokenKey } from "#wire/signed/token-key.ts";
 
 const key = new TokenKey();
 const A = { name: "a", peerUrls: ["http://a:1"], clientUrls: ["http://a:2"], isLearner: false };

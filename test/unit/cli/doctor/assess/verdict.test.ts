@@ -6,10 +6,10 @@ import { type AgentFacts, addVerdict, assessAgents } from "#cli/doctor/assess/ve
 import { queryAgents } from "#cli/doctor/collect/agents.ts";
 import { error, type Finding } from "#cli/doctor/finding.ts";
 import type { FindingCode } from "#cli/doctor/finding-code.ts";
+import { judgeReport } from "#discovery-api/signed/reported-health.ts";
 import { UsageError } from "#lib/errors.ts";
 import { ATTEMPT } from "#test/unit/agent/api/samples.ts";
 import { member, reportWithHealth, withUnreachable } from "#test/unit/discovery/support/signed-messages.ts";
-import { judgeReport } from "#wire/signed/reported-health.ts";
 import { listCodes } from "../support.ts";
 
 const members = [1, 2, 3].map((n) => member(n, { agentPort: 2384 }));

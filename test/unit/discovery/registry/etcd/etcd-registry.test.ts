@@ -6,6 +6,8 @@ import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
+import { EtcdError } from "#etcd-api/client/etcd-error.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
@@ -18,8 +20,6 @@ import {
   request,
 } from "#test/unit/discovery/support/make.ts";
 import { getTokenDomain } from "#test/unit/discovery/support/token-label.ts";
-import { EtcdError } from "#wire/etcd/etcd-error.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const YEAR_MS = 365 * 24 * HOUR_MS;
 const OUTAGE_LINES = [

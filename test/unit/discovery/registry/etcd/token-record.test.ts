@@ -3,9 +3,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { getRecordCluster, parseRecord, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { prefixSpan } from "#etcd-api/client/keyspace.ts";
 import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
 import { newCompleteCluster, TOKEN } from "#test/unit/discovery/support/make.ts";
-import { prefixSpan } from "#wire/etcd/keyspace.ts";
 
 const record = {
   format: 1,

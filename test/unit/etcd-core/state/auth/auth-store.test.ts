@@ -1,19 +1,19 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { AuthStore } from "#etcd-core/state/auth/auth-store.ts";
-import { NOBODY } from "#etcd-core/state/auth/caller.ts";
-import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
-import { encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { Permission_Type, UserSchema } from "#wire/proto/gen/auth_pb.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Permission_Type, UserSchema } from "#etcd-api/proto/gen/auth_pb.ts";
 import {
   AuthRoleGrantPermissionRequestSchema,
   AuthRoleRevokePermissionRequestSchema,
   AuthUserAddRequestSchema,
   AuthUserChangePasswordRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { AuthStore } from "#etcd-core/state/auth/auth-store.ts";
+import { NOBODY } from "#etcd-core/state/auth/caller.ts";
+import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 
 const { READ: read, WRITE: write, READWRITE: readwrite } = Permission_Type;
 const HASH = Buffer.from("$2a$10$hash").toString("base64");

@@ -3,8 +3,8 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { JwtTokens } from "#etcd-core/state/auth/jwt-tokens.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-jwt-"));
 

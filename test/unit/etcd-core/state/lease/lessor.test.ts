@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { LeaseCheckpointSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { Lessor, type LessorOptions } from "#etcd-core/state/lease/lessor.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { LeaseCheckpointSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const OPTIONS: LessorOptions = { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: false };
 const CHECKPOINTS: LessorOptions = { ...OPTIONS, checkpointMs: 300_000, isCheckpointKept: true };

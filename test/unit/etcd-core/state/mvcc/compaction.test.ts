@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "#etcd-core/state/mvcc/key-store.ts";
 import { decodeRevisionKey } from "#etcd-core/storage/revision-key.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { buildDelete, buildPut, buildRange } from "./support/requests.ts";
 

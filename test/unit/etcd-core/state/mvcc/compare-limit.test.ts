@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { type Compare, Compare_CompareTarget, type TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { estimatePutMs, estimateTxnMs } from "#etcd-core/state/mvcc/compare-limit.ts";
-import { type Compare, Compare_CompareTarget, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { buildCompare, buildDelete, buildPut, buildTxn, putOp, rangeOp, txnOp } from "./support/requests.ts";
 

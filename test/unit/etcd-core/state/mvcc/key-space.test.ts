@@ -1,14 +1,14 @@
 /** Tests of the keyspace as a whole. against-model.test.ts compares its responses with a model. */
 
 import { describe, expect, test } from "vitest";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { NEVER_COMPACTED } from "#etcd-core/state/mvcc/key-store.ts";
 import { encodeRevisionKey } from "#etcd-core/storage/revision-key.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { PlainLeases } from "./support/leases.ts";
 import { buildDelete, buildPut, buildRange } from "./support/requests.ts";
 

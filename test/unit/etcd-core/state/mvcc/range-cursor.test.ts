@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
+import type { RangeResult } from "#etcd-api/proto/gen/results_pb.ts";
+import { type RangeRequest, RangeRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { PART_BYTES, RangeCursor } from "#etcd-core/state/mvcc/range-cursor.ts";
-import type { RangeResult } from "#wire/proto/gen/results_pb.ts";
-import { type RangeRequest, RangeRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { buildDelete, buildPut, buildRange, type Fields } from "./support/requests.ts";
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
-import { RESPONSE_BYTES_MAX } from "#etcd-core/state/mvcc/range-size.ts";
 import {
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   RangeRequestSchema,
   type RequestOp,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
+import { RESPONSE_BYTES_MAX } from "#etcd-core/state/mvcc/range-size.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import {
   buildCompare,

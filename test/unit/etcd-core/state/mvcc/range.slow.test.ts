@@ -1,20 +1,20 @@
 /** One test for each rule of ranges. against-model.test.ts checks combinations of the rules against a model. */
 
 import { describe, expect, test } from "vitest";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import { type RangeResult, RangeResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
+import {
+  RangeRequest_SortOrder,
+  RangeRequest_SortTarget,
+  RangeRequestSchema,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { RESPONSE_TOO_LARGE } from "#etcd-core/state/mvcc/range-size.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { type RangeResult, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
-import {
-  RangeRequest_SortOrder,
-  RangeRequest_SortTarget,
-  RangeRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
 import {

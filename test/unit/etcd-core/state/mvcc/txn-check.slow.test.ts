@@ -1,10 +1,10 @@
 import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { type RequestOp, RequestOpSchema, type TxnRequest } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { checkTxn, isReadOnlyTxn } from "#etcd-core/state/mvcc/txn-check.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { type RequestOp, RequestOpSchema, type TxnRequest } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import * as arbitrary from "./support/arbitrary.ts";
 import { buildCompare, buildTxn, deleteOp, putOp, rangeOp, txnOp, unknownEnum } from "./support/requests.ts";
 

@@ -2,13 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
-import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
-import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { runToEnd } from "#lib/limits/steps.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { TxnResultSchema } from "#wire/proto/gen/results_pb.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { TxnResultSchema } from "#etcd-api/proto/gen/results_pb.ts";
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -18,8 +13,13 @@ import {
   type TxnRequest,
   type TxnResponse,
   TxnResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
+import type { OpenRange } from "#etcd-core/state/mvcc/range.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import { createFilledKeySpace, formatNumberedKey } from "./support/key-spaces.ts";
 import { PlainLeases } from "./support/leases.ts";
 import {

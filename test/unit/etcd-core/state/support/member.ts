@@ -1,6 +1,8 @@
 /** One member's state machines, and what they leave in their backend. */
 
 import { create } from "@bufbuild/protobuf";
+import { type InternalRaftRequest, InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import type { V3Kind, V3RequestInits, V3Responses } from "#etcd-api/proto/v3-requests.ts";
 import type { AuthCaller } from "#etcd-core/state/auth/caller.ts";
 import { SimpleTokens } from "#etcd-core/state/auth/simple-tokens.ts";
 import { type AppliedEntry, V3Machine, type V3Options, type V3Outcome } from "#etcd-core/state/v3-machine.ts";
@@ -8,8 +10,6 @@ import { type Backend, BUCKETS } from "#etcd-core/storage/backend.ts";
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { type InternalRaftRequest, InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
-import type { V3Kind, V3RequestInits, V3Responses } from "#wire/proto/v3-requests.ts";
 
 export const OPTIONS: V3Options = {
   leases: { minTtl: 2, retryMs: 7000, checkpointMs: undefined, isCheckpointKept: true },

@@ -1,10 +1,10 @@
 /** How each v2 request maps to a store operation (etcd `apply_v2.go`). The transcripts cover the results. */
 import { expect, test } from "vitest";
+import type { Request } from "#etcd-api/proto/request.ts";
 import { applyRequest } from "#etcd-core/state/v2store/apply.ts";
 import type { Event } from "#etcd-core/state/v2store/event.ts";
 import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { V2Error } from "#etcd-core/state/v2store/v2-error.ts";
-import type { Request } from "#wire/proto/request.ts";
 import { request } from "./support/transcript.ts";
 
 const NOW = 1_700_000_000_000_000_000n;

@@ -1,6 +1,7 @@
 /** Values in the format in which the keyspace stores them. */
+
+import { Writer } from "#etcd-api/proto/wire.ts";
 import type { Backend } from "#etcd-core/storage/backend.ts";
-import { Writer } from "#wire/proto/wire.ts";
 
 /** Encodes an mvccpb.KeyValue with this key and value. Without a value, the result is what a tombstone stores. */
 export function encodeTestKeyValue(key: string, value = ""): Uint8Array {

@@ -2,9 +2,9 @@
 import { create } from "@bufbuild/protobuf";
 import { array, assert, asyncProperty, constantFrom } from "fast-check";
 import { expect, test } from "vitest";
+import { RangeResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { type ListEntry, listV3Folder } from "#node/api/ui/v3-keys.ts";
-import { RangeResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 /** Fakes a keyspace that responds to range requests as etcd does, and counts them. */
 function keyspace(

@@ -14,11 +14,11 @@ import type { V2Api } from "#node/api/v2/api.ts";
 import type { LeaseTimes } from "#node/api/v3/v3-node.ts";
 import type { PeerReport } from "#node/peer/interfaces.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
+import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
 import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";
 import { callUnary } from "#test/unit/node/api/v3/support/calls.ts";
 import { GRANT, PUT } from "#test/unit/node/api/v3/support/methods.ts";
 import { enableAuth, getValue, type Opened, openApi } from "#test/unit/node/api/v3/support/open.ts";
-import { serve } from "#test/unit/wire/grpc/support/serving.ts";
 
 interface Served {
   readonly url: string;

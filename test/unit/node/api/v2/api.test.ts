@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { array, assert, asyncProperty, constantFrom, json, oneof, record, string, tuple } from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { codePoint } from "#test/support/code-point.ts";
-import { serve } from "#test/unit/wire/grpc/support/serving.ts";
+import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
 import { type Served, serveApi } from "./support/serve.ts";
 
 /** Sends bytes, and reads until the other end closes. */

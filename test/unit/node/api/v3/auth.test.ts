@@ -1,6 +1,6 @@
 /** Users, passwords and tokens, and how a caller is identified. */
 import { expect, test } from "vitest";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { callUnary, describeRejection, TestCall } from "./support/calls.ts";
 import {
   AUTH_STATUS,

@@ -1,6 +1,6 @@
 /** The checks that run before every call. */
 import { expect, test } from "vitest";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import {
   callUnary,
   describeRejection,

@@ -1,6 +1,6 @@
 /** The Cluster service: adding, changing and listing members. */
 import { expect, test, vi } from "vitest";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { callUnary, describeRejection } from "./support/calls.ts";
 import {
   ALARM,

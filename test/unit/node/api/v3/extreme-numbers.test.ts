@@ -2,11 +2,11 @@
 
 import { type DescMessage, type DescMethod, ScalarType } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { awaitWholeMessage } from "#etcd-api/server/service.ts";
 import { METHODS } from "#test/support/api-methods.ts";
-import { awaitWholeMessage } from "#wire/grpc/service.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { callUnary, openServerStream, openStream, TestCall, waitTurns } from "./support/calls.ts";
 import { GRANT, PUT } from "./support/methods.ts";
 import { bytes, type Opened, openApi } from "./support/open.ts";

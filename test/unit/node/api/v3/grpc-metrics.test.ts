@@ -1,9 +1,9 @@
 /** The metrics of calls and client versions. */
 import { Registry } from "@prometheus-io/client";
 import { expect, test } from "vitest";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createGrpcMetrics } from "#node/api/v3/grpc-metrics.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
 
 function open(
   isExtensive = false,

@@ -1,11 +1,11 @@
 import { expect, test, vi } from "vitest";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   HealthCheckRequestSchema,
   HealthCheckResponse_ServingStatus,
   HealthCheckResponseSchema,
-} from "#wire/proto/gen/health_pb.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/health_pb.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { TestCall, TestStream } from "./support/calls.ts";
 import { type Opened, openApi } from "./support/open.ts";
 

@@ -2,6 +2,14 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  RangeRequest_SortTarget,
+  TxnResponseSchema,
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { joinPieces } from "#etcd-api/proto/pieces.ts";
 import type { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { runToEnd, STEP_BYTES } from "#lib/limits/steps.ts";
@@ -17,14 +25,6 @@ import {
   putOp,
   rangeOp,
 } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import {
-  Compare_CompareResult,
-  Compare_CompareTarget,
-  RangeRequest_SortTarget,
-  TxnResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { joinPieces } from "#wire/proto/pieces.ts";
 
 test("a transaction's ranges see the writes before them and none after, however late they are read", () => {
   const puts = fc.array(arbitrary.put, { maxLength: 12, size: "max" });

@@ -2,11 +2,11 @@
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import { Compare_CompareTarget, type CompareSchema, PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { stepClock } from "#test/support/stop-clock.ts";
-import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import { Compare_CompareTarget, type CompareSchema, PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { callUnary, describeRejection, TestCall, waitTurns } from "./support/calls.ts";
 import { COMPACT, DELETE, PUT, RANGE, TXN } from "./support/methods.ts";
 import {

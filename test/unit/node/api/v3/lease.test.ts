@@ -1,10 +1,10 @@
 /** The Lease service: granting, renewing in request order, inspecting and revoking. */
 
 import { expect, test, vi } from "vitest";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { LeaseKeepAliveRequestSchema, LeaseKeepAliveResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
 import {
   callUnary,
   describeRejection,

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
-import { decodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   AlarmRequest_AlarmAction,
   AlarmType,
@@ -11,8 +11,8 @@ import {
   MoveLeaderResponseSchema,
   SnapshotResponseSchema,
   StatusResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import {
   callUnary,
   describeRejection,

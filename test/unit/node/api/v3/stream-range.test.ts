@@ -1,6 +1,6 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   Auth,
   KV,
@@ -10,9 +10,9 @@ import {
   type RangeResponse,
   RangeResponseSchema,
   RangeStreamResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { callUnary, openServerStream, TestCall, type TestStream, waitTurns } from "./support/calls.ts";
 import { bytes, enableAuth, logIn, openApi, ROOT_PASSWORD } from "./support/open.ts";
 

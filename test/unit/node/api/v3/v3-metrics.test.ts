@@ -1,8 +1,8 @@
 /** The metrics of the v3 state. */
 
 import { expect, test } from "vitest";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { WatchRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { WatchRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { callUnary, openServerStream, openStream, waitTurns } from "./support/calls.ts";
 import {
   COMPACT,

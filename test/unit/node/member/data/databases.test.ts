@@ -5,12 +5,12 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { buildV3Options, Databases } from "#node/member/data/databases.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { V3_OPTIONS } from "#test/support/v3-state.ts";
 import { temporaryFolder } from "#test/unit/etcd-core/wal/support/logs.ts";
-import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 test("a database that was installed during shutdown and never adopted is closed with the others", async () => {
   const folder = temporaryFolder();

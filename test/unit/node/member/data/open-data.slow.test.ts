@@ -4,6 +4,9 @@ import { closeSync, openSync, readdirSync, readSync, renameSync, rmSync, symlink
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import { encodeRequest } from "#etcd-api/proto/request-codec.ts";
 import { readMembers } from "#etcd-core/cluster/member-buckets.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
 import { VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
@@ -19,9 +22,6 @@ import { writeBbolt } from "#test/unit/etcd-core/storage/support/files.ts";
 import { write } from "#test/unit/etcd-core/storage/support/key-values.ts";
 import { put } from "#test/unit/node/member/group.ts";
 import { failIfBootstrapped, Lab, type MemberSlot, newCluster } from "#test/unit/node/member/running.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
-import { encodeRequest } from "#wire/proto/request-codec.ts";
 
 let lab: Lab;
 let place: MemberSlot;

@@ -1,9 +1,9 @@
 /** Only a few whole-database reads run at a time and the others wait, because a backend allows at most eight views. */
 import { expect, type Mock, test, vi } from "vitest";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import type { BackendView } from "#etcd-core/storage/backend.ts";
 import { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
 
 const AT_ONCE = 3;
 const WAITING_MAX = 200;

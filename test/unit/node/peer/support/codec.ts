@@ -1,9 +1,9 @@
 /** Generates Raft messages of every kind, and splits their bytes into arbitrary chunks. */
 import * as fc from "fast-check";
+import { Writer } from "#etcd-api/proto/wire.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { StreamDecoder, StreamEncoder } from "#node/peer/streams/stream-codec.ts";
 import { type Entry, type Message, MessageType, raftMessage } from "#raft/message.ts";
-import { Writer } from "#wire/proto/wire.ts";
 
 const anyId = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
 const anyIndex = fc.oneof(fc.nat(1_000), fc.maxSafeNat());

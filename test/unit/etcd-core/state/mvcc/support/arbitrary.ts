@@ -2,7 +2,6 @@
 
 import { create, type UnknownEnum } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
-import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
   CompareSchema,
@@ -13,7 +12,8 @@ import {
   RequestOpSchema,
   type TxnRequest,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { unknownEnum } from "./requests.ts";
 
 export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];

@@ -3,15 +3,13 @@
 import assert from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import * as fc from "fast-check";
-import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
-import { checkTxn } from "#etcd-core/state/mvcc/txn-check.ts";
-import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
-import { runToEnd } from "#lib/limits/steps.ts";
-import { encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
-import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
-import { DeleteRangeResultSchema, PutResultSchema, RangeResultSchema } from "#wire/proto/gen/results_pb.ts";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
+import {
+  DeleteRangeResultSchema,
+  PutResultSchema,
+  RangeResultSchema,
+} from "#etcd-api/proto/gen/results_pb.ts";
 import {
   type CompactionResponse,
   CompactionResponseSchema,
@@ -23,9 +21,15 @@ import {
   RangeResponseSchema,
   type TxnRequest,
   TxnResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { joinPieces } from "#wire/proto/pieces.ts";
-import { RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { joinPieces } from "#etcd-api/proto/pieces.ts";
+import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
+import { checkTxn } from "#etcd-core/state/mvcc/txn-check.ts";
+import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
+import { encodeTxnInSteps } from "#node/api/v3/kv-responses.ts";
+import { MemoryBackend } from "#test/support/memory-backend.ts";
 import * as arbitrary from "./arbitrary.ts";
 import { PlainLeases } from "./leases.ts";
 import { Model } from "./model.ts";

@@ -1,10 +1,10 @@
 /** Keyspaces for tests of sizes and limits. */
 
 import { create } from "@bufbuild/protobuf";
+import { PutRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { KeySpace } from "#etcd-core/state/mvcc/key-space.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { PutRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { PlainLeases } from "./leases.ts";
 
 /** These keys sort by their number. */

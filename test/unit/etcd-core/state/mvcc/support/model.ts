@@ -4,9 +4,8 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { toNumber } from "#wire/proto/codec.ts";
-import { type KeyValue, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { toNumber } from "#etcd-api/proto/codec.ts";
+import { type KeyValue, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   type CompactionResponse,
   CompactionResponseSchema,
@@ -26,8 +25,9 @@ import {
   type TxnRequest,
   type TxnResponse,
   TxnResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 
 export interface ModelChange {
   readonly key: string;

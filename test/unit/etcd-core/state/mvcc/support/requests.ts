@@ -6,7 +6,6 @@ import {
   type MessageInitShape,
   type UnknownEnum,
 } from "@bufbuild/protobuf";
-import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import {
   type Compare,
   CompareSchema,
@@ -20,7 +19,8 @@ import {
   RequestOpSchema,
   type TxnRequest,
   TxnRequestSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 
 /** Any of a message's fields. */
 export type Fields<S extends DescMessage> = Exclude<MessageInitShape<S>, Message>;

@@ -1,10 +1,10 @@
 /** A client stream that records the events of its watches as short lines. */
 
+import { decodeMessage } from "#etcd-api/proto/codec.ts";
+import type { Event, KeyValue } from "#etcd-api/proto/gen/kv_pb.ts";
+import { WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import type { Watch, WatchBatch, WatchReceiver } from "#etcd-core/state/mvcc/watch-hub.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
-import { decodeMessage } from "#wire/proto/codec.ts";
-import type { Event, KeyValue } from "#wire/proto/gen/kv_pb.ts";
-import { WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
 
 export interface ReceivedBatch {
   readonly watch: Watch;

@@ -8,6 +8,7 @@
  * - `stats`: the store's statistics, without the read counters, because etcd's own permission checks count as reads.
  */
 
+import { EMPTY_REQUEST, type Request, type RequestMethod } from "#etcd-api/proto/request.ts";
 import { RaftCluster } from "#etcd-core/cluster/raft-cluster.ts";
 import { attributesKey, VERSION_KEY } from "#etcd-core/cluster/store-keys.ts";
 import { encodeMemberContext, renderAttributes } from "#etcd-core/members/member-json.ts";
@@ -18,7 +19,6 @@ import { TreeStore } from "#etcd-core/state/v2store/tree-store.ts";
 import { V2_ERRORS, V2Error } from "#etcd-core/state/v2store/v2-error.ts";
 import { confChangeV1 } from "#raft/conf.ts";
 import type { Environment, Execute } from "#test/unit/raft/support/datadriven.ts";
-import { EMPTY_REQUEST, type Request, type RequestMethod } from "#wire/proto/request.ts";
 
 const SECOND = 1_000_000_000n;
 /** Any time will do: expirations are not compared. */

@@ -4,9 +4,9 @@ import type { AddressInfo } from "node:net";
 import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
+import { CHOOSES_UPGRADES, serveUpgrades } from "#net/server/upgrade.ts";
 import { V2Api, type V2ApiOptions } from "#node/api/v2/api.ts";
 import { createOneMemberNode, type OneMemberNode } from "#test/support/one-member-node.ts";
-import { CHOOSES_UPGRADES, serveUpgrades } from "#wire/server/upgrade.ts";
 
 export interface Served {
   readonly node: OneMemberNode;

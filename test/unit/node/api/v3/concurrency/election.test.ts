@@ -1,11 +1,15 @@
 /** The Election service. */
 
 import { expect, test } from "vitest";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import {
+  type LeaderKey,
+  LeaderRequestSchema,
+  LeaderResponseSchema,
+} from "#etcd-api/proto/gen/election_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { type LeaderKey, LeaderRequestSchema, LeaderResponseSchema } from "#wire/proto/gen/election_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import {
   callUnary,
   describeRejection,

@@ -1,9 +1,9 @@
 /** The Lock service. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
 import { callUnary, describeRejection, TestCall, waitTurns } from "../support/calls.ts";
 import { GRANT, LOCK, PUT, REVOKE, UNLOCK } from "../support/methods.ts";
 import { bytes, enableAuth, getValue, logIn, type Opened, openApi, text } from "../support/open.ts";

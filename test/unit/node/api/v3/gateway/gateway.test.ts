@@ -2,11 +2,7 @@ import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { create } from "@bufbuild/protobuf";
 import { expect, test, vi } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
-import { Gateway } from "#node/api/v3/gateway/gateway.ts";
-import { stopClock } from "#test/support/stop-clock.ts";
-import { bidiStream, type ServerCall, type ServerStream, serverStream, unary } from "#wire/grpc/service.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   RangeRequestSchema,
   type RangeResponse,
@@ -18,8 +14,18 @@ import {
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import {
+  bidiStream,
+  type ServerCall,
+  type ServerStream,
+  serverStream,
+  unary,
+} from "#etcd-api/server/service.ts";
+import { silentLogger } from "#lib/log/logger.ts";
+import { Gateway } from "#node/api/v3/gateway/gateway.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { openApi } from "../support/open.ts";
 import { serveGateway } from "./support/serve.ts";
 

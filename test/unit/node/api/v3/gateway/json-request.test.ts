@@ -1,14 +1,14 @@
 import { type DescMessage, type MessageShape, toJsonString } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { AuthRoleAddRequestSchema, PutRequestSchema, TxnRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { drawMessage } from "#test/unit/fuzz/random-message.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { AuthRoleAddRequestSchema, PutRequestSchema, TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code } from "#wire/proto/rpc-error.ts";
 
 const REJECTED = expect.objectContaining({
   code: Code.invalidArgument,

@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import { encodeMessage } from "#etcd-api/proto/codec.ts";
+import { TxnResponseSchema, WatchResponseSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { STEP_BYTES } from "#lib/limits/steps.ts";
 import { GATEWAY_ROUTES } from "#node/api/v3/gateway/gateway.ts";
 import { getGatewayDialect } from "#node/api/v3/gateway/gateway-dialect.ts";
@@ -6,9 +9,6 @@ import { formatJsonResponse, generateJsonFragments } from "#node/api/v3/gateway/
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { drawMessage } from "#test/unit/fuzz/random-message.ts";
-import { encodeMessage } from "#wire/proto/codec.ts";
-import { TxnResponseSchema, WatchResponseSchema } from "#wire/proto/gen/rpc_pb.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
 
 test("every gRPC method except RangeStream has a gateway route", () => {
   expect(METHODS).toHaveLength(49);

@@ -1,9 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test } from "vitest";
-import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
-import { bidiStream, type ServerCall, type ServerStream, serverStream } from "#wire/grpc/service.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { EventSchema, KeyValueSchema } from "#wire/proto/gen/kv_pb.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { EventSchema, KeyValueSchema } from "#etcd-api/proto/gen/kv_pb.ts";
 import {
   SnapshotRequestSchema,
   type SnapshotResponse,
@@ -12,7 +10,9 @@ import {
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { bidiStream, type ServerCall, type ServerStream, serverStream } from "#etcd-api/server/service.ts";
+import { type ConnectOptions, connectWebSocket, type WebSocketClient } from "#test/support/web-socket.ts";
 import { type ServedGateway, serveGateway } from "./support/serve.ts";
 
 async function connect(

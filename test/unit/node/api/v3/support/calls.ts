@@ -2,12 +2,12 @@
 
 import { getEventListeners } from "node:events";
 import { type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
+import { awaitWholeMessage, type ServerCall, type ServerStream } from "#etcd-api/server/service.ts";
 import { Lane, schedulerStats } from "#lib/limits/scheduler.ts";
 import type { V3Api } from "#node/api/v3/api.ts";
-import { awaitWholeMessage, type ServerCall, type ServerStream } from "#wire/grpc/service.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
-import { Code, RpcError } from "#wire/proto/rpc-error.ts";
-import { getMethodPath, type RpcMethod } from "#wire/proto/rpc-method.ts";
 
 export class TestCall implements ServerCall {
   readonly path: string;

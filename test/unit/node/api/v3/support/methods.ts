@@ -1,9 +1,9 @@
 /** Short names for the methods that tests call. */
 
-import * as election from "#wire/proto/gen/election_pb.ts";
-import * as lock from "#wire/proto/gen/lock_pb.ts";
-import * as rpc from "#wire/proto/gen/rpc_pb.ts";
-import { getMethodPath } from "#wire/proto/rpc-method.ts";
+import * as election from "#etcd-api/proto/gen/election_pb.ts";
+import * as lock from "#etcd-api/proto/gen/lock_pb.ts";
+import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
+import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 
 export const RANGE = rpc.KV.method.range;
 export const PUT = rpc.KV.method.put;

@@ -1,6 +1,9 @@
 /** A fake single-member cluster in memory. It applies each proposal in the next turn of the event loop. */
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";
+import { RPC_ERRORS, type RpcError } from "#etcd-api/proto/rpc-error.ts";
+import type { V3Kind, V3Requests, V3Responses } from "#etcd-api/proto/v3-requests.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import type { AuthTokens } from "#etcd-core/state/auth/auth-tokens.ts";
 import { hashPassword } from "#etcd-core/state/auth/bcrypt.ts";
@@ -11,9 +14,6 @@ import { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import type { DatabaseCopy, LeaseTimes, V3Node } from "#node/api/v3/v3-node.ts";
 import { MemoryBackend } from "#test/support/memory-backend.ts";
-import { InternalRaftRequestSchema } from "#wire/proto/gen/raft_internal_pb.ts";
-import { RPC_ERRORS, type RpcError } from "#wire/proto/rpc-error.ts";
-import type { V3Kind, V3Requests, V3Responses } from "#wire/proto/v3-requests.ts";
 
 const MEMBER_ID = 0x8e9e05c52164694dn;
 const BCRYPT_COST = 4;

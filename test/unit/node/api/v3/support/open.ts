@@ -3,11 +3,11 @@
 import { type MessageInitShape } from "@bufbuild/protobuf";
 import { Registry } from "@prometheus-io/client";
 import { onTestFinished } from "vitest";
+import { Permission_Type } from "#etcd-api/proto/gen/auth_pb.ts";
+import { type RequestOpSchema, type TxnRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import type { V3ApiOptions } from "#node/api/v3/context.ts";
-import { Permission_Type } from "#wire/proto/gen/auth_pb.ts";
-import { type RequestOpSchema, type TxnRequestSchema } from "#wire/proto/gen/rpc_pb.ts";
 import { callUnary, TestCall } from "./calls.ts";
 import {
   AUTH_ENABLE,

@@ -2,11 +2,11 @@
 
 import { type AddressInfo, createServer } from "node:net";
 import { Registry } from "@prometheus-io/client";
+import { createFallback } from "#etcd-api/server/bridge.ts";
+import { GrpcServer } from "#etcd-api/server/server.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { createV3Api, type V3Api } from "#node/api/v3/api.ts";
 import { GRPC_OVERHEAD_BYTES, type V3ApiOptions } from "#node/api/v3/context.ts";
-import { createFallback } from "#wire/grpc/bridge.ts";
-import { GrpcServer } from "#wire/grpc/server.ts";
 import { TestNode } from "./node.ts";
 
 export interface Served {

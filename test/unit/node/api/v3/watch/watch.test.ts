@@ -2,16 +2,16 @@
 
 import { type UnknownEnum } from "@bufbuild/protobuf";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { runToEnd } from "#lib/limits/steps.ts";
-import { decodeMessage, encodeMessage } from "#wire/proto/codec.ts";
+import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import {
   WatchCreateRequest_FilterType as FilterType,
   type WatchCreateRequest,
   WatchRequestSchema,
   type WatchResponse,
   WatchResponseSchema,
-} from "#wire/proto/gen/rpc_pb.ts";
-import { RPC_ERRORS } from "#wire/proto/rpc-error.ts";
+} from "#etcd-api/proto/gen/rpc_pb.ts";
+import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
+import { runToEnd } from "#lib/limits/steps.ts";
 import { openStream, TestCall, type TestStream, waitTurns } from "../support/calls.ts";
 import { WATCH } from "../support/methods.ts";
 import type { TestNode } from "../support/node.ts";

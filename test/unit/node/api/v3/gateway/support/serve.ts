@@ -1,13 +1,13 @@
 /** The gateway in front of the v3 API of a cluster of one member in memory, on a real port. */
 
+import type { Code } from "#etcd-api/proto/rpc-error.ts";
+import type { RpcType } from "#etcd-api/proto/rpc-method.ts";
+import type { Methods } from "#etcd-api/server/service.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { Gateway, type JsonGatewayOptions } from "#node/api/v3/gateway/gateway.ts";
 import { serveApi } from "#test/unit/node/api/v2/support/serve.ts";
 import type { TestNode } from "#test/unit/node/api/v3/support/node.ts";
 import { openApi } from "#test/unit/node/api/v3/support/open.ts";
-import type { Methods } from "#wire/grpc/service.ts";
-import type { Code } from "#wire/proto/rpc-error.ts";
-import type { RpcType } from "#wire/proto/rpc-method.ts";
 
 /** The counters of one method. */
 export interface MethodCounts {

@@ -1,0 +1,500 @@
+/** The public client of a discovery service, which the commands `new`, `token` and `up` also use. */
+
+import {
+  addPurgeCounts,
+  PAGE_TOKENS_MAX,
+  type PurgeCount,
+  type StorageUse,
+  type TokenDetails,
+  type TokenSummary,
+} from "#discovery-api/messages/admin-api.ts";
+import {
+  IDEMPOTENCY_HEADER,
+  IDEMPOTENCY_KEY,
+  IDEMPOTENCY_KEY_FORM,
+  REPLAYED_HEADER,
+} from "#discovery-api/messages/protocol.ts";
+import {
+  MEMBER_CHANGE,
+  PURGE_RESULT,
+  STORAGE_USE,
+  TOKEN_DETAILS,
+  TOKEN_LIST,
+  TOKEN_STATUS,
+} from "#discovery-api/messages/response-schemas.ts";
+import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { formatDuration } from "#lib/flags/flags.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
+import { hideSecrets } from "#lib/hide-secrets.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { matchesSchema, type Schema } from "#lib/schema.ts";
+import { sortCopy } from "#lib/sort-copy.ts";
+import type { HttpResponse } from "#net/client/http-client.ts";
+import { HttpClient } from "#net/client/outside-client.ts";
+import { ZonedUrl } from "#net/client/zoned-url.ts";
+import type { TlsFiles } from "#net/pki/tls.ts";
+import type {
+  CallOptions,
+  CompleteCluster,
+  CreatedToken,
+  DiscoveryClientOptions,
+  DiscoveryMember,
+  NewToken,
+  PurgeRequest,
+  Registration,
+  TokenFilters,
+  WaitOptions,
+} from "./client-types.ts";
+import { excerpt } from "./http/excerpt.ts";
+import {
+  createNoStatusError,
+  requestStatus,
+  type ServiceQuery,
+  type ServiceRequest,
+  send,
+  type TokenService,
+  toServiceError,
+  withRateLimitRetry,
+} from "./http/token-service.ts";
+import { extractToken, parseTokenUrl } from "./http/token-url.ts";
+import { formatMemberValue, readMemberValue } from "./registration/initial-cluster.ts";
+import { assertOpenToken, formatJoinUrl, isJoinUrl, readJoinUrl, toPageUrl } from "./signed/join-url.ts";
+import {
+  createSignedToken,
+  deleteSignedToken,
+  FOUNDING_WINDOW_MS,
+  OPEN_TOKEN_SIZE,
+  resizeToken,
+} from "./signed/manage-token.ts";
+import { countReportedVoters } from "./signed/next-report.ts";
+import { SignedToken } from "./signed/signed-token.ts";
+import { registerV2 } from "./v2/protocol.ts";
+import type { RegistrationRequest } from "./v2/registration.ts";
+
+/**
+ * A request names at most this many networks, which always fit into the service's limit on the length of a parameter.
+ */
+const PURGE_NETWORKS_MAX = 100;
+
+/**
+ * A client of a discovery service. It keeps no connection open, so it needs no closing.
+ *
+ * A method with a `url` contacts that discovery URL without the key, as a member does. A method with a `name` contacts
+ * the server with the key. A name is a token, its 12-digit hash or its discovery URL. A join URL's secret is never sent.
+ *
+ * Each method can reject with the reason of its `signal`, or with one of these errors:
+ * - `EnvironmentError`, if a retry may help: `unreachable`, or `service_unavailable` for an overload or a rate limit.
+ * - `RefusedError`, if it will not: `usage` or `token_url` for an invalid argument, `token_unknown` (also after expiry or
+ *   deletion), `not_a_service` or `no_status` for an unexpected response, and `refused_by_service` for other rejections.
+ *
+ * @example
+ * const client = new DiscoveryClient("http://127.0.0.1:8087");
+ * const { url } = await client.create({ size: 3 });
+ * const { initialCluster } = await client.waitUntilComplete(url);
+ */
+export class DiscoveryClient {
+  readonly #server: string;
+  readonly #tls: TlsFiles;
+  readonly #service: TokenService & { readonly url: ZonedUrl };
+
+  /**
+   * @param server The base URL of the service, such as `https://discovery.example.com`.
+   * @throws RefusedError `usage` for an invalid URL, or EnvironmentError `file_unreadable` for a TLS file.
+   */
+  constructor(server: string, { key, timeoutMs, tls, serverName }: DiscoveryClientOptions = {}) {
+    if (!/^https?:\/\//i.test(server) || hideSecrets(server) !== server || !ZonedUrl.canParse(server))
+      throw new UsageError(`the server is ${JSON.stringify(hideSecrets(server))}`, {
+        advice: "expected a URL such as http://127.0.0.1:8087",
+      });
+    this.#server = server;
+    this.#tls = { caFile: tls?.caFile ?? "", certFile: tls?.certFile ?? "", keyFile: tls?.keyFile ?? "" };
+    this.#service = {
+      key,
+      timeoutMs,
+      url: new ZonedUrl(server),
+      http: HttpClient.fromFiles(this.#tls, { serverName }),
+    };
+  }
+
+  /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
+  async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
+    const { url } = this.#service;
+    const { size, members: member, label, domain, clientPort, srvName, idempotencyKey } = token;
+    const keyHeader = buildIdempotencyHeader(token);
+    if (token.signed) return this.#createSigned(token, signal);
+    const query = { size, member, label, domain, "client-port": clientPort, "srv-name": srvName };
+    const response = await send(
+      { ...this.#service, signal },
+      { method: "POST", path: "new", query, headers: keyHeader },
+    );
+    const { status, headers } = response;
+    const body = response.body.trim();
+    const isKeyIgnored = idempotencyKey !== undefined && !(REPLAYED_HEADER.toLowerCase() in headers);
+    if (status === 200 && /^https?:\/\/[^\s\p{C}]+$/u.test(body) && ZonedUrl.canParse(body))
+      return {
+        url: url.addZone(body),
+        ownerKey: headers["x-quorate-owner-key"],
+        warning: isKeyIgnored ? KEY_IGNORED : headers["x-quorate-warning"],
+      };
+    if (status >= 400 && status !== 404) throw toServiceError(response);
+    throw new RefusedError(
+      "not_a_service",
+      `${url.origin} is not a discovery service, or the path in ${getServerSettingName()} is wrong: ` +
+        `${url.pathname.replace(/\/+$/, "")}/new answered ${status}${excerpt(body)}`,
+    );
+  }
+
+  /**
+   * Returns a token's size, members and rejected registrations. Members choose their own names, so escape those before
+   * you display them.
+   */
+  async status(url: string, options: CallOptions = {}): Promise<TokenStatus> {
+    return fetchTokenStatus(this.#withoutKey(url, options));
+  }
+
+  /**
+   * Returns the domain of the token's SRV records, for etcd's `--discovery-srv`.
+   * @throws RefusedError `no_domain` if the service has no DNS name for the token.
+   */
+  async domain(url: string, options: CallOptions = {}): Promise<string> {
+    const service = this.#withoutKey(url, options);
+    const response = await send(service, { method: "GET", query: "domain" });
+    const domain = response.body.trim();
+    if (response.status === 200 && /^[\w.-]{1,253}$/.test(domain)) return domain;
+    // Request the status, which throws a more precise error for an unknown token or for another kind of service.
+    await fetchTokenStatus(service);
+    throw toServiceError(response, undefined, "no_domain");
+  }
+
+  /**
+   * Registers a member, as etcd's `--discovery` does, and waits until the cluster is complete. While the service is
+   * unavailable it retries, until `signal` aborts. The registration then stays, and the same call continues to wait.
+   * @param url The discovery URL. All members must spell it identically, because it is hashed into their IDs.
+   * @throws RefusedError `cluster_full`, `duplicate_name`, `duplicate_url`, `duplicate_id`, `member_removed`,
+   * or `bad_endpoint` if the URL is not a discovery service.
+   */
+  async register(
+    url: string,
+    { name, peerUrls }: DiscoveryMember,
+    options: WaitOptions = {},
+  ): Promise<Registration> {
+    // Other services would store an invalid value, and the token would become unusable for all members.
+    if (!isMember({ name, peerUrls }))
+      throw new UsageError(`cannot register ${JSON.stringify({ name, peerUrls })}`, {
+        advice: `expected a name without "=" or ",", and peer URLs such as http://10.0.1.10:2380`,
+      });
+    return this.#complete({ tokenUrl: url, name, peerUrls }, options);
+  }
+
+  /** Waits until all members have registered, without registering one. It retries as `register` does. */
+  async waitUntilComplete(url: string, options: WaitOptions = {}): Promise<CompleteCluster> {
+    const { wasRegistered: _, ...cluster } = await this.#complete(
+      { tokenUrl: url, name: "", peerUrls: [], role: "observer" },
+      options,
+    );
+    return cluster;
+  }
+
+  /** Returns the tokens that match all filters, in no particular order. It needs an admin key. */
+  list(filters: TokenFilters = {}, options: CallOptions = {}): Promise<TokenSummary[]> {
+    // Pass unknown filters on, so that the service rejects a misspelt one. Dropping it would select every token.
+    const { createdBy, olderThanMs, newerThanMs, limit = 1000, ...others } = filters;
+    const ages = {
+      "older-than": toDurationParameter(olderThanMs),
+      "newer-than": toDurationParameter(newerThanMs),
+    };
+    return this.#list({ ...others, "created-by": createdBy, ...ages }, limit, options);
+  }
+
+  /** Returns a token's status, with its URL and its creator. It needs an admin key. */
+  show(name: string, options: CallOptions = {}): Promise<TokenDetails> {
+    return this.#requestToken(name, { method: "GET" }, options);
+  }
+
+  /** Postpones a token's expiry by `byMs` milliseconds, at least 1,000. It needs an admin key. */
+  extend(name: string, byMs: number, options: CallOptions = {}): Promise<TokenDetails> {
+    return this.#requestToken(
+      name,
+      { method: "PATCH", query: { extend: toDurationParameter(byMs) } },
+      options,
+    );
+  }
+
+  /**
+   * Sets the wanted number of voting members of a signed token's running cluster.
+   * @returns the size, and how many more machines can now join.
+   * @throws RefusedError `incomplete` before the cluster's first report, or `size_out_of_range` below its current size.
+   */
+  async resize(
+    joinUrl: string,
+    size: number,
+    options: CallOptions = {},
+  ): Promise<{ size: number; missing: number }> {
+    return {
+      size,
+      missing: size - countReportedVoters(await resizeToken(this.#openSigned(joinUrl, options), size)),
+    };
+  }
+
+  /**
+   * Deletes a token and its DNS names. With a join URL, it needs no key. With any other name, it needs an admin key,
+   * and returns the token's last state.
+   */
+  async delete(name: string, options: CallOptions = {}): Promise<TokenDetails | undefined> {
+    if (!isJoinUrl(name)) return this.#requestToken(name, { method: "DELETE" }, options);
+    await deleteSignedToken(this.#openSigned(name, options));
+    return undefined;
+  }
+
+  /**
+   * Adds a member to a DNS token, or moves it to another peer URL. This only changes DNS, so the result lists the steps
+   * to take in the cluster. If the token has an owner key, it needs that key or an admin key.
+   */
+  setMember(name: string, member: string, peerUrl: string, options: CallOptions = {}): Promise<MemberChange> {
+    return this.#editMember(name, member, { method: "PUT", query: { url: peerUrl } }, options);
+  }
+
+  /** Removes a member from a DNS token, like `setMember`. Remove it from the cluster first. */
+  removeMember(name: string, member: string, options: CallOptions = {}): Promise<MemberChange> {
+    return this.#editMember(name, member, { method: "DELETE" }, options);
+  }
+
+  /** Returns the networks that use the most storage or were rejected most often. It needs an admin key. */
+  async showStorage(limit = 100, { signal }: CallOptions = {}): Promise<StorageUse> {
+    const response = await send(
+      { ...this.#service, signal },
+      { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
+    );
+    return this.#parseAdminResponse(response, STORAGE_USE);
+  }
+
+  /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
+  async purge(request: PurgeRequest, { signal }: CallOptions = {}): Promise<PurgeCount[]> {
+    const { networks, olderThanMs, newerThanMs, includeProtected, ...others } = request;
+    const ages = {
+      "older-than": toDurationParameter(olderThanMs),
+      "newer-than": toDurationParameter(newerThanMs),
+    };
+    const counts = new Map<string, PurgeCount>();
+    for (let start = 0; start < (networks?.length ?? 1); start += PURGE_NETWORKS_MAX) {
+      const network = networks?.slice(start, start + PURGE_NETWORKS_MAX).join(",");
+      let cursor: string | undefined;
+      do {
+        const query = { ...others, ...ages, network, "include-protected": includeProtected, cursor };
+        const response = await send(
+          { ...this.#service, signal },
+          { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
+        );
+        const step = this.#parseAdminResponse(response, PURGE_RESULT);
+        addPurgeCounts(counts, step.networks);
+        cursor = this.#advance(cursor, step.next);
+      } while (cursor !== undefined);
+    }
+    return sortCopy([...counts.values()], (a, b) => b.bytes - a.bytes);
+  }
+
+  #advance(cursor: string | undefined, next: string | undefined): string | undefined {
+    if (next === undefined || next !== cursor) return next;
+    throw new RefusedError("not_a_service", `${this.#server} repeated the cursor of its list`, {
+      advice: `check ${getServerSettingName()}`,
+    });
+  }
+
+  #openSigned(joinUrl: string, options: CallOptions): SignedToken {
+    const service = this.#withoutKey(joinUrl, options);
+    const { key } = readJoinUrl(joinUrl);
+    if (key !== undefined) return new SignedToken(withRateLimitRetry(service), key);
+    throw new UsageError(OPEN_TOKEN_SIZE);
+  }
+
+  async #createSigned(token: NewToken, signal: AbortSignal | undefined): Promise<CreatedToken> {
+    const {
+      size,
+      members = [],
+      label,
+      domain,
+      clientPort,
+      srvName,
+      foundingWindowMs = FOUNDING_WINDOW_MS,
+    } = token;
+    if (members.length > 0)
+      throw new UsageError(
+        "a signed token cannot list members in advance, because each machine signs its own registration",
+        { advice: "leave them out, or create a DNS token, which is not signed" },
+      );
+    const key = new TokenKey();
+    const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
+    const signed = new SignedToken(
+      withRateLimitRetry({ ...this.#service, url: parseTokenUrl(url), signal }),
+      key,
+    );
+    await createSignedToken(signed, { size, label, domain, clientPort, srvName }, foundingWindowMs);
+    // The token exists now, so a failure here must not lose its secret.
+    const status = await this.status(url, { signal }).catch(() => undefined);
+    const lifetimeMs = Date.parse(status?.expires_at ?? "") - Date.parse(status?.created_at ?? "");
+    const warning =
+      lifetimeMs < foundingWindowMs
+        ? `the token expires in ${formatDuration(lifetimeMs)} (the service's --token-ttl), before its founding window ends; start the founders by then`
+        : undefined;
+    return { url: formatJoinUrl(this.#server, key), ownerKey: undefined, warning };
+  }
+
+  #withoutKey(url: string, { signal }: CallOptions): TokenService {
+    return { ...this.#service, url: parseTokenUrl(toPageUrl(url)), key: undefined, signal };
+  }
+
+  async #complete(request: RegistrationRequest, options: WaitOptions): Promise<Registration> {
+    assertOpenToken(request.tokenUrl);
+    const { signal = new AbortController().signal, onProgress = () => {}, onRetry = () => {} } = options;
+    const watcher = { progress: onProgress, retry: onRetry };
+    const { cluster, before } = await registerV2({ ...request, tls: this.#tls }, watcher, signal);
+    const members = Array.from(cluster.members, ([name, peerUrls]) => ({ name, peerUrls }));
+    return {
+      members,
+      initialCluster: cluster.text,
+      initialClusterToken: cluster.token,
+      wasRegistered: before,
+    };
+  }
+
+  /** Follows the cursor until it has `count` tokens or the registry ends. */
+  async #list(filters: ServiceQuery, count: number, { signal }: CallOptions): Promise<TokenSummary[]> {
+    const tokens: TokenSummary[] = [];
+    let cursor: string | undefined;
+    do {
+      const query = { ...filters, limit: Math.min(PAGE_TOKENS_MAX, count - tokens.length), cursor };
+      const response = await send(
+        { ...this.#service, signal },
+        { method: "GET", path: "admin/tokens", query, redirect: "manual" },
+      );
+      const page = this.#parseAdminResponse(response, TOKEN_LIST);
+      cursor = this.#advance(cursor, page.next);
+      tokens.push(...page.tokens);
+    } while (cursor !== undefined && tokens.length < count);
+    return tokens;
+  }
+
+  async #requestToken(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
+    const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
+    const response = await send(
+      { ...this.#service, signal: options.signal },
+      { ...request, path, redirect: "manual" },
+    );
+    return this.#parseAdminResponse(
+      response,
+      TOKEN_DETAILS,
+      response.status === 404 ? "token_unknown" : undefined,
+    );
+  }
+
+  async #editMember(
+    name: string,
+    member: string,
+    request: ServiceRequest,
+    options: CallOptions,
+  ): Promise<MemberChange> {
+    // In a URL, `members/..` is the token itself, which DELETE would delete.
+    if (/^\.*$/.test(member)) throw new UsageError(`${JSON.stringify(member)} is not the name of a member`);
+    const token = await this.#resolve(name, options);
+    const path = `${encodeURIComponent(token)}/members/${encodeURIComponent(member)}`;
+    const service = withRateLimitRetry({ ...this.#service, signal: options.signal });
+    const response = await send(service, { ...request, path, redirect: "manual" });
+    const result = parseJsonObject(response.body);
+    if (response.status < 300 && matchesSchema(MEMBER_CHANGE, result)) return result;
+    if (response.status === 401 && service.key === undefined)
+      throw new RefusedError(
+        "key_required",
+        "this edit needs the owner key that came with the token, or an admin key",
+        {
+          advice: `pass it with ${getSettingName("--access-key-file", "the option key")}`,
+        },
+      );
+    if (response.status >= 500 || (response.status >= 400 && result === undefined))
+      throw toServiceError(response);
+    throw new RefusedError(
+      "not_a_service",
+      `${this.#server} cannot edit this token (status ${response.status})`,
+      {
+        advice: "check that it is a DNS token, and that the service is newer than quorate 0.5.0",
+      },
+    );
+  }
+
+  async #resolve(name: string, options: CallOptions): Promise<string> {
+    const token = extractToken(toPageUrl(name));
+    if (token === "")
+      throw new UsageError("missing token", {
+        advice: "give its hash, its discovery URL or the token itself",
+      });
+    // Do not send text that looks like a secret. A custom token may end with a long hash too, but then a folder and a
+    // slash come before the hash.
+    if (hideSecrets(token) !== token && !/.\/./.test(token))
+      throw new UsageError("this looks like the secret of a join URL, so it was not sent", {
+        advice: "give the whole join URL, or the token's hash",
+      });
+    if (!/^[0-9a-f]{12}$/.test(name)) return token;
+    const [found] = await this.#list({ hash: name }, 1, options);
+    if (found !== undefined) return found.token;
+    throw new RefusedError("token_unknown", `no token has the hash ${name}`, {
+      advice: "if it expired or was deleted, the service's log says when",
+    });
+  }
+
+  #parseAdminResponse<T>(response: HttpResponse, schema: Schema<T>, code?: ErrorCode): T {
+    const { status, headers, body } = response;
+    const result = parseJsonObject(body);
+    if (status === 200 && matchesSchema(schema, result)) return result;
+    if (status >= 300 && status < 400)
+      throw new RefusedError(
+        "not_a_service",
+        `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
+        {
+          advice: `redirects are not followed with an admin key, so set ${getServerSettingName()} to the service's own URL`,
+        },
+      );
+    if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
+      throw toServiceError(response, undefined, code);
+    throw new RefusedError("not_a_service", `${this.#server} has no admin API (status ${status})`, {
+      advice: `check ${getServerSettingName()} and the service's version`,
+    });
+  }
+}
+
+const KEY_IGNORED = "the service ignored the idempotency key, so each request creates another token";
+
+function buildIdempotencyHeader({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
+  if (key === undefined) return {};
+  if (signed)
+    throw new UsageError(
+      "a signed token takes no idempotency key, because the service cannot repeat its secret",
+      { advice: "save the join URL instead" },
+    );
+  if (!IDEMPOTENCY_KEY.test(key))
+    throw new UsageError(`the idempotency key has ${key.length} characters`, {
+      advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
+    });
+  return { [IDEMPOTENCY_HEADER]: key };
+}
+
+const getServerSettingName = (): string => getSettingName("--server", "the server's URL");
+
+async function fetchTokenStatus(service: TokenService): Promise<TokenStatus> {
+  const status = await requestStatus(service);
+  if (matchesSchema(TOKEN_STATUS, status)) return status;
+  throw createNoStatusError(service.url);
+}
+
+function isMember({ name, peerUrls }: DiscoveryMember): boolean {
+  try {
+    return readMemberValue(formatMemberValue(name, peerUrls)).every((pair) => pair.name === name);
+  } catch {
+    return false;
+  }
+}
+
+function toDurationParameter(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${ms}ms`;
+}

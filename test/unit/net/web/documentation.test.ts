@@ -1,0 +1,77 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ownLane } from "#lib/limits/scheduler.ts";
+import { findAsset } from "#net/web/assets.ts";
+import { Documentation } from "#net/web/documentation.ts";
+import { getDocuments } from "#net/web/documents.ts";
+
+const documentation = new Documentation([], "/ui/");
+
+test.for([
+  ["/ui/docs", "docs/"],
+  ["/ui/docs/search?q=+", "../docs/"],
+  ["/ui/docs/README.md", "../docs/"],
+  ["/ui/docs/architecture.md", "../docs/"],
+  ["/ui/docs/internals/node.md", "../../docs/internals/node"],
+] as const)("%s redirects to %s", async ([path, location]) => {
+  const { status, headers } = await documentation.respond(`http://node${path}`, ownLane);
+  expect([status, headers.get("location")]).toEqual([302, location]);
+});
+
+test.for([
+  ["absent", "../"],
+  ["a/..%2f..%2fpackage.json", "../../"],
+  ["a/".repeat(20), "/ui/"],
+])("the 404 page for %s finds its style under %s", async ([name, root]) => {
+  const response = await documentation.respond(`http://node/ui/docs/${name}`, ownLane);
+  expect(response.status).toBe(404);
+  expect(response.headers.get("content-security-policy")).toContain("default-src 'none'");
+  expect(await response.text()).toContain(`href="${root}assets/docs.`);
+});
+
+test.for([
+  ["discovery.svg", "image/svg+xml"],
+  ["node-status.png", "image/png"],
+])("the picture %s is served as %s, and cannot run scripts", async ([name, type]) => {
+  const { headers } = await documentation.respond(`http://node/ui/docs/images/${name}`, ownLane);
+  expect(headers.get("content-type")).toBe(type);
+  expect(headers.get("content-security-policy")).toContain("default-src 'none'");
+});
+
+test("every documentation page stays below 60 KB with its styles and scripts", async () => {
+  const large: string[] = [];
+  for (const name of getDocuments().keys()) {
+    const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
+    const assets = [...new Set(text.match(/(?<=assets\/)[^"]+/g))].map(
+      (file) => findAsset(file)?.body.length ?? 0,
+    );
+    const bytes = assets.reduce((sum, size) => sum + size, Buffer.byteLength(text));
+    if (bytes >= 60_000) large.push(`${name} has ${bytes} bytes; shorten or split it`);
+  }
+  expect(large).toEqual([]);
+});
+
+test("a page is rendered once, and unknown paths share a page", async () => {
+  const fetchText = async (name: string) =>
+    (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
+  const first = [await fetchText("internals/node"), await fetchText("one")];
+  const reads = vi.spyOn(getDocuments(), "get");
+  onTestFinished(() => reads.mockRestore());
+  expect([await fetchText("internals/node"), await fetchText("another")]).toEqual(first);
+  expect(reads).not.toHaveBeenCalled();
+});
+
+const GUIDES = ["Discovery service", "Run a cluster", "Develop", "Troubleshoot"];
+
+test.for([
+  ["", GUIDES],
+  ["reference/errors", GUIDES],
+  ["internals/node", ["Internals"]],
+] as const)("the navigation of the page %j unfolds only %j", async ([name, chapters]) => {
+  const text = await (await documentation.respond(`http://node/ui/docs/${name}`, ownLane)).text();
+  expect(text.match(/(?<=<details open><summary>)[^<]+/g)).toEqual(chapters);
+});
+
+test("the front page does not repeat the navigation", async () => {
+  const text = await (await documentation.respond("http://node/ui/docs/", ownLane)).text();
+  expect(text.match(/docs\/internals\/node"/g)).toHaveLength(1);
+});
