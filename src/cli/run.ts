@@ -2,8 +2,8 @@
  * Selects and runs a command. An expected error is printed in one line, with exit code 2 for bad usage and 1 otherwise.
  */
 
+import { describeUnknownVariable, findUnknownVariables } from "#cli/support/unknown-variables.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { type Command, expandHelp, needsHelp, printHelp, printNote } from "./support/command.ts";
 import { formatManual, type Manual, type ManualEntry } from "./support/manual.ts";

@@ -2,10 +2,10 @@
 import { createHash, type Hash } from "node:crypto";
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
+import { isRclone, isRemote } from "#agent/backup/backup-flags.ts";
+import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 import { getErrorCode, getErrorMessage, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { isRclone, isRemote } from "#lib/flags/backup-flags.ts";
-import type { Retention } from "#lib/flags/retention-flag.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { truncateMiddle } from "#lib/truncate.ts";
 import { type BackupInfo, compareNewestFirst } from "../rules/backups/backup-info.ts";

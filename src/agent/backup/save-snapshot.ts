@@ -2,6 +2,7 @@
 
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { isRemote } from "#agent/backup/backup-flags.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { ANY_KEY, type MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { toNumber } from "#etcd-api/proto/codec.ts";
@@ -9,7 +10,6 @@ import { KV, Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { toProblem } from "#lib/errors.ts";
 import { writeFileDurably } from "#lib/files/write-file.ts";
-import { isRemote } from "#lib/flags/backup-flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { type DataLocation, findExistingFolder } from "../member/data/data-location.ts";
 import { checkSnapshot, type DatabaseScan } from "../member/data/database-file.ts";

@@ -2,6 +2,7 @@
 
 import { findMachines, type MachineHints, readHints } from "#agent/api/find-machines.ts";
 import { backUpNow } from "#agent/backup/back-up-now.ts";
+import { sourceFlag } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupStoreAccess } from "#agent/backup/backup-store.ts";
 import { fetchBackup, listBackups } from "#agent/backup/jobs/backup-jobs.ts";
@@ -27,7 +28,6 @@ import {
 } from "#discovery-api/client/signed/find-join-url.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, hasCode, RefusedError, UsageError } from "#lib/errors.ts";
-import { sourceFlag } from "#lib/flags/backup-flags.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";

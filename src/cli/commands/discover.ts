@@ -6,6 +6,7 @@
 
 import { constants } from "node:os";
 import { parseMemberValue } from "#discovery/rules/member-value.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { parseTokenUrl } from "#discovery-api/client/http/token-url.ts";
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import { checkMemberName, type RegistrationProgress } from "#discovery-api/client/registration/rules.ts";
@@ -13,7 +14,6 @@ import { assertOpenToken } from "#discovery-api/client/signed/join-url.ts";
 import { registerV2 } from "#discovery-api/client/v2/protocol.ts";
 import type { RegistrationRequest } from "#discovery-api/client/v2/registration.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { choice, duration, formatDuration, list, text, withoutVariable } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { plural } from "#lib/plural.ts";

@@ -9,6 +9,7 @@ import { requireExpectedError } from "#cli/doctor/node-messages.ts";
 import { countFindings, describeReport, isHealthy } from "#cli/doctor/report.ts";
 import { readSubject } from "#cli/doctor/subject.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import {
   findJoinUrl,
   findPreviousJoinUrl,
@@ -16,7 +17,6 @@ import {
 } from "#discovery-api/client/signed/find-join-url.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { boolean, duration, text } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAGS } from "#lib/flags/name-server-flag.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";

@@ -15,9 +15,9 @@ import {
 import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
+import { JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { formatProblem, RefusedError, UsageError } from "#lib/errors.ts";
-import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";

@@ -3,8 +3,8 @@
 import { setMaxListeners } from "node:events";
 import { createAbortableClock } from "#agent/abort.ts";
 import { restartCluster } from "#agent/restart-cluster.ts";
+import { rejectEmpty } from "#discovery-api/signed/secret-flags.ts";
 import { boolean, duration, text, withoutVariable } from "#lib/flags/flags.ts";
-import { rejectEmpty } from "#lib/flags/secret-flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { defineCommand } from "../support/command.ts";

@@ -1,10 +1,10 @@
 /** `quorate restore`: brings back one prefix, takes a cluster back to a backup, or fills it from another cluster's. */
 import { isAbsolute } from "node:path";
+import { destinationFlag, isRemote } from "#agent/backup/backup-flags.ts";
 import { deriveBackupKeys } from "#agent/backup/backup-format.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
-import { destinationFlag, isRemote } from "#lib/flags/backup-flags.ts";
 import { boolean, text, withoutVariable } from "#lib/flags/flags.ts";
 import { defineCommand } from "../support/command.ts";
 import { resolveJoinUrl } from "../support/open-signed-token.ts";

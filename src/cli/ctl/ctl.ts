@@ -1,10 +1,10 @@
 /** `quorate ctl`: finds a command, reads flags and environment variables, and reports failures. */
 
+import { describeUnknownVariable, findUnknownVariables } from "#cli/support/unknown-variables.ts";
 import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { type FlagTable, isSwitch } from "#lib/flags/flags.ts";
 import { type Environment, findFlag, resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
 import { suggestName } from "#lib/flags/suggest-name.ts";
-import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 import { goQuote } from "#lib/go/quote.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";

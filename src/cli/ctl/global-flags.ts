@@ -1,6 +1,7 @@
 /** The flags that every command accepts. Their names and defaults are etcdctl's. */
 
-import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
+import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
+import { joinUrlFlag, rejectEmpty, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
 import {
   boolean,
   choice,
@@ -16,7 +17,6 @@ import {
 import { goDecimal, goDuration, goList } from "#lib/flags/go-values.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { joinUrlFlag, rejectEmpty, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { FORMAT_NAMES, OUTPUT_VERSIONS } from "./printers/output-style.ts";
 
 const ENDPOINTS = goList("client endpoints, as HOST:PORT or URLs", ["127.0.0.1:2379"]);

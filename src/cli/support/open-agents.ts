@@ -2,9 +2,9 @@
 import { isIPv6 } from "node:net";
 import { type AgentAccess, openAgentAccess } from "#agent/api/operator-access.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
+import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
 import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
-import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { type FlagValues, list, type MergedGroups, text, withoutVariable } from "#lib/flags/flags.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
 import { JOIN_URL_FLAGS, openSignedToken, resolveJoinUrl } from "./open-signed-token.ts";

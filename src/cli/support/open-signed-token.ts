@@ -1,4 +1,6 @@
 /** Turns a command's join URL into a signed token. */
+
+import { type DiscoveryTlsValues, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import {
   createTokenService,
   type TokenService,
@@ -11,9 +13,8 @@ import {
 } from "#discovery-api/client/signed/find-join-url.ts";
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
+import { joinUrlFlag, MEMBER_ENV_FILE, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { type DiscoveryTlsValues, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
-import { joinUrlFlag, MEMBER_ENV_FILE, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { readAccessKey } from "./service-flags.ts";
 
 /** The flags for the commands that may run in a member's environment. `resolveJoinUrl` reads them. */

@@ -1,8 +1,8 @@
 /** The flags and the time limit that `quorate leave` and `quorate resize` share. */
 
 import { ACCESS_FLAGS } from "#agent/member/cluster-access.ts";
+import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import { duration, formatDuration, withoutVariable } from "#lib/flags/flags.ts";
 
 /**

@@ -2,8 +2,8 @@
 
 import type { NewToken } from "#discovery-api/client/client-types.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
+import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { DISCOVERY_TLS_FLAGS, getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { duration, type FlagValues, integer, type MergedGroups, text } from "#lib/flags/flags.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";

@@ -1,8 +1,9 @@
 /** The settings of an external account binding (RFC 8555 §7.3.4), which ties the ACME account to a customer of the CA. */
+
+import { EAB_KEY_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { EnvironmentError, UsageError } from "#lib/errors.ts";
 import { type FlagValues, text } from "#lib/flags/flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { EAB_KEY_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
 
 export interface AccountBinding {

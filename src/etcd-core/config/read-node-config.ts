@@ -5,9 +5,9 @@
 
 import { readFileSync } from "node:fs";
 import type { Logger } from "pino";
+import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";

@@ -6,10 +6,10 @@ import { expect, type TestContext, test } from "vitest";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { BackupStore } from "#agent/backup/backup-store.ts";
 import { DirectoryDestination } from "#agent/backup/destination.ts";
+import { retentionFlag } from "#agent/rules/backups/retention-flag.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { readFileChunks } from "#lib/files/read-file-chunks.ts";
-import { retentionFlag } from "#lib/flags/retention-flag.ts";
 import {
   type EtcdBinaries,
   etcd34,

@@ -1,8 +1,9 @@
 /** One signed token with its machines, in virtual time. A seed's faults and a test's script both act on it. */
+
+import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 import { isReplaced } from "#agent/rules/lineage.ts";
 import type { MaintenanceWindow } from "#agent/rules/space.ts";
 import { must } from "#lib/assert.ts";
-import type { Retention } from "#lib/flags/retention-flag.ts";
 import { TERMINAL_ESCAPE } from "#test/support/hostile/hostile-service.ts";
 import { EventCounts } from "../event-counts.ts";
 import type { Random } from "../random.ts";

@@ -1,11 +1,12 @@
 /** The flags of `quorate join`, which `quorate doctor` also reads. */
 
 import { isIP } from "node:net";
+import { BACKUP_FLAGS } from "#agent/backup/backup-flags.ts";
 import { DEFAULT_AGENT_PORT } from "#agent/rules/contact.ts";
 import { parseMaintenanceWindow } from "#agent/rules/space.ts";
+import { DISCOVERY_TLS_FLAGS } from "#discovery-api/client/discovery-tls-flags.ts";
+import { joinUrlFlag, SECRET_FLAGS } from "#discovery-api/signed/secret-flags.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
-import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
-import { DISCOVERY_TLS_FLAGS } from "#lib/flags/discovery-tls-flags.ts";
 import {
   boolean,
   choice,
@@ -19,7 +20,6 @@ import {
 } from "#lib/flags/flags.ts";
 import { NAME_SERVER_FLAG } from "#lib/flags/name-server-flag.ts";
 import { parseHostPort } from "#lib/flags/parse-host-port.ts";
-import { joinUrlFlag, SECRET_FLAGS } from "#lib/flags/secret-flags.ts";
 import { LOG_FORMAT_FLAG } from "#lib/log/log-format-flag.ts";
 import { ACCESS_FLAGS } from "../cluster-access.ts";
 

@@ -1,13 +1,13 @@
 /** Combines the flags of `quorate join` with the settings of the command that it wraps. */
 import { existsSync } from "node:fs";
+import { NO_BACKUPS } from "#agent/backup/backup-flags.ts";
+import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
+import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { UsageError } from "#lib/errors.ts";
-import { NO_BACKUPS } from "#lib/flags/backup-flags.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { mergeFlagGroups } from "#lib/flags/flags.ts";
 import { type Environment, type ParsedFlags, resolveFlagValues } from "#lib/flags/parse.ts";
-import { checkUrlKinds, PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hasJoinSecret } from "#lib/hide-secrets.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import type { MemberCredentials } from "../cluster-access.ts";

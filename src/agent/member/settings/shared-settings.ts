@@ -1,7 +1,7 @@
 /** Lists the settings that should be equal on all machines of a cluster, for `quorate status` to compare. */
 
+import { isRemote, NO_BACKUPS } from "#agent/backup/backup-flags.ts";
 import { NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
-import { isRemote, NO_BACKUPS } from "#lib/flags/backup-flags.ts";
 import { type Flag, formatDuration, mergeFlagGroups } from "#lib/flags/flags.ts";
 import type { EtcdCommand } from "./etcd-command.ts";
 import { JOIN_FLAGS, type JoinValues } from "./join-flags.ts";

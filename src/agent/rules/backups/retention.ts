@@ -1,5 +1,5 @@
 /** Decides which backups to remove after a new one. docs/internals/backups.md explains the rules. Pure. */
-import type { Retention } from "#lib/flags/retention-flag.ts";
+import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 import type { AgentState, HeldBackup } from "../agent-state.ts";
 import { type BackupInfo, compareNewestFirst } from "./backup-info.ts";
 

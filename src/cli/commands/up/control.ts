@@ -1,8 +1,8 @@
 /** `quorate up kill` and its relatives, which control a running `quorate up` from a second terminal. */
 import { type Command, defineCommand } from "#cli/support/command.ts";
+import { rejectEmpty } from "#discovery-api/signed/secret-flags.ts";
 import { UsageError } from "#lib/errors.ts";
 import { text, withoutVariable } from "#lib/flags/flags.ts";
-import { rejectEmpty } from "#lib/flags/secret-flags.ts";
 import { type ControlAction, locateFolder, sendControlRequest } from "#local-cluster/control-socket.ts";
 
 export const CONTROL_COMMANDS = {

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { sourceFlag } from "#agent/backup/backup-flags.ts";
 import { defineCommand, printNote } from "#cli/support/command.ts";
 import { withSubcommands } from "#cli/support/command-group.ts";
 import { JOIN_URL_FLAGS, resolveJoinUrl } from "#cli/support/open-signed-token.ts";
@@ -11,7 +12,6 @@ import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.
 import { readJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getErrorMessage, RefusedError, UsageError } from "#lib/errors.ts";
 import { findProgram } from "#lib/files/find-program.ts";
-import { sourceFlag } from "#lib/flags/backup-flags.ts";
 import {
   boolean,
   type FlagValues,

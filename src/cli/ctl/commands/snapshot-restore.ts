@@ -5,6 +5,7 @@
 
 import { existsSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { ETCD_PREFIX } from "#etcd-core/config/etcd-dialect.ts";
 import { restoreMember } from "#etcd-core/data-dir/restore-member.ts";
 import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
@@ -12,7 +13,6 @@ import { checkSnapshotHash } from "#etcd-core/storage/snapshot-file.ts";
 import { boolean, type FlagValues, integer, text, toVariableName } from "#lib/flags/flags.ts";
 import { goDecimal, goUrls } from "#lib/flags/go-values.ts";
 import { resolveFlagValues, withVariables } from "#lib/flags/parse.ts";
-import { JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";

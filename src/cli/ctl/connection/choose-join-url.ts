@@ -1,6 +1,6 @@
 /** Decides whether a command goes to the cluster of a join URL. */
 import { existsSync } from "node:fs";
-import { checkUrlKinds, JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
+import { checkUrlKinds, JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#discovery-api/signed/secret-flags.ts";
 import type { CtlInvocation } from "../global-flags.ts";
 
 /** Whether the flags name the endpoints, directly or through SRV records. */

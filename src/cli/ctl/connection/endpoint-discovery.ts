@@ -1,5 +1,6 @@
 /** Finds endpoints through SRV records (`--discovery-srv`) or the cluster's discovery token (`--discovery`). */
 
+import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import {
   createTokenService,
   findDnsToken,
@@ -10,7 +11,6 @@ import { isSigned } from "#discovery-api/client/signed/join-url.ts";
 import { readV2 } from "#discovery-api/client/v2/requests.ts";
 import { resolveClientUrls } from "#etcd-api/client/resolve-client-urls.ts";
 import { getErrorMessage, hasCode } from "#lib/errors.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { getNameServerAdvice } from "#lib/resolver.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { getMembers } from "#node/peer/cluster-http.ts";

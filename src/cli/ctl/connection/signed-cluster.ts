@@ -11,6 +11,7 @@ import {
 import { classifyClientFailure } from "#agent/member/cluster-access.ts";
 import { isSecure } from "#agent/rules/contact.ts";
 import type { ClusterMembers } from "#agent/rules/machine-status.ts";
+import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { createTokenService, withRateLimitRetry } from "#discovery-api/client/http/token-service.ts";
 import { findPreviousJoinUrl } from "#discovery-api/client/signed/find-join-url.ts";
 import { requireJoinUrl } from "#discovery-api/client/signed/join-url.ts";
@@ -18,7 +19,6 @@ import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import { checkClusterId, WrongClusterError } from "#etcd-api/client/check-cluster-id.ts";
 import { GrpcChannel, type GrpcChannelOptions } from "#etcd-api/client/grpc-channel.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import type { CtlInvocation } from "../global-flags.ts";

@@ -1,5 +1,5 @@
 /** A stand-in for deploy/systemd/quorate-member.service, for when doctor has only the unit's environment file. */
-import { MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
+import { MEMBER_ENV_FILE } from "#discovery-api/signed/secret-flags.ts";
 import { createFileTree, type FileTree } from "./file-tree.ts";
 
 export const PACKAGED_UNIT_NAME = "quorate-member.service";

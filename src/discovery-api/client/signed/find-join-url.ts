@@ -1,8 +1,12 @@
 /** Finds the join URL for an operator's command. `quorate join` has its own order, which includes etcd's settings. */
 import { readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
+import {
+  JOIN_URL_VARIABLE,
+  MEMBER_ENV_FILE,
+  PREVIOUS_JOIN_URL_VARIABLE,
+} from "#discovery-api/signed/secret-flags.ts";
 import type { Environment } from "#lib/flags/parse.ts";
-import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE, PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { requireJoinUrl } from "./join-url.ts";
 import { readSecretFile } from "./read-secret-file.ts";
 

@@ -5,9 +5,9 @@
 
 import { SIGNED_TOKEN } from "#discovery-api/signed/messages.ts";
 import { containsSecret, hasChecksum, SECRET_DIGITS } from "#discovery-api/signed/secret-checksum.ts";
+import { PREVIOUS_JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { PREVIOUS_JOIN_URL_VARIABLE } from "#lib/flags/secret-flags.ts";
 import { hasJoinSecret, hideSecrets } from "#lib/hide-secrets.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
 import { extractToken } from "../http/token-url.ts";

@@ -5,7 +5,7 @@ import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { listCurrentMembers } from "#discovery/rules/signed/current-members.ts";
 import { listProtection } from "#discovery/rules/signed/list-protection.ts";
 import { SIDES, type Side } from "#discovery-api/signed/protection.ts";
-import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#lib/flags/secret-flags.ts";
+import { JOIN_URL_VARIABLE, MEMBER_ENV_FILE } from "#discovery-api/signed/secret-flags.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable, type Markup } from "#net/web/components.ts";
 import { type CommandContext, formatQuorateCommand, isLocalService } from "./start-commands.ts";

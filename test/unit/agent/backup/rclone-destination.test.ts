@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { BACKUP_FLAGS, isRemote } from "#agent/backup/backup-flags.ts";
 import { openDestination, toBackupError } from "#agent/backup/backup-store.ts";
 import { Rclone } from "#agent/backup/rclone.ts";
 import { getErrorMessage } from "#lib/errors.ts";
-import { BACKUP_FLAGS, isRemote } from "#lib/flags/backup-flags.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 
 const parse = (location: string): string =>

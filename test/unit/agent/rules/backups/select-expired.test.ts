@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
+import { BACKUP_FLAGS } from "#agent/backup/backup-flags.ts";
 import { type BackupInfo, NO_CLUSTER } from "#agent/rules/backups/backup-info.ts";
 import { type RetentionFacts, selectExpired } from "#agent/rules/backups/retention.ts";
-import { BACKUP_FLAGS } from "#lib/flags/backup-flags.ts";
-import type { Retention } from "#lib/flags/retention-flag.ts";
+import type { Retention } from "#agent/rules/backups/retention-flag.ts";
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 24 * HOUR_MS;

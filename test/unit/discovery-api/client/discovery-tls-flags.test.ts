@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { UsageError } from "#lib/errors.ts";
-import { getDiscoveryTlsFiles } from "#lib/flags/discovery-tls-flags.ts";
 import { checkNoArguments } from "#lib/flags/parse.ts";
 
 test("--discovery-cert and --discovery-key must be set together", () => {

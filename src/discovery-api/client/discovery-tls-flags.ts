@@ -2,8 +2,8 @@
  * The flags that name the TLS files for connecting to a discovery service. Every command uses etcd's names for them.
  * Pure.
  */
-import { UsageError } from "../errors.ts";
-import { type FlagValues, text } from "./flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { type FlagValues, text } from "#lib/flags/flags.ts";
 
 export const DISCOVERY_TLS_FLAGS = {
   "discovery-cacert": text("CA bundle to verify the service with, instead of the system's (PEM)", "", "FILE"),

@@ -3,11 +3,11 @@
  * another version of quorate may use them.
  */
 
-import { formatProblem } from "../errors.ts";
-import { type FlagGroups, listFlagVariables, QUORATE_PREFIX } from "./flags.ts";
-import type { Environment } from "./parse.ts";
-import { SECRET_VARIABLES } from "./secret-flags.ts";
-import { suggestName } from "./suggest-name.ts";
+import { SECRET_VARIABLES } from "#discovery-api/signed/secret-flags.ts";
+import { formatProblem } from "#lib/errors.ts";
+import { type FlagGroups, listFlagVariables, QUORATE_PREFIX } from "#lib/flags/flags.ts";
+import type { Environment } from "#lib/flags/parse.ts";
+import { suggestName } from "#lib/flags/suggest-name.ts";
 
 /**
  * Matches the variables that Docker and Kubernetes set for a service, such as `QUORATE_SERVICE_HOST` and

@@ -1,7 +1,7 @@
 /** The ways to give a secret. Variables and files keep it off the command line, which other users can read. Pure. */
-import { UsageError } from "../errors.ts";
-import { hasJoinSecret } from "../hide-secrets.ts";
-import { type Flag, text, withoutVariable } from "./flags.ts";
+import { UsageError } from "#lib/errors.ts";
+import { type Flag, text, withoutVariable } from "#lib/flags/flags.ts";
+import { hasJoinSecret } from "#lib/hide-secrets.ts";
 
 export const JOIN_URL_VARIABLE = "QUORATE_JOIN_URL";
 /** Set while a cluster's secret is being replaced. */

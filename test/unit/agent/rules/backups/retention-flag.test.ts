@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { retentionFlag } from "#lib/flags/retention-flag.ts";
+import { retentionFlag } from "#agent/rules/backups/retention-flag.ts";
 
 const { parse } = retentionFlag("1");
 

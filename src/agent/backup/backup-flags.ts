@@ -1,7 +1,7 @@
 /** The flags for backups, which are the same in every command. Pure. */
-import { UsageError } from "../errors.ts";
-import { duration, type Flag, text, withoutVariable } from "./flags.ts";
-import { retentionFlag } from "./retention-flag.ts";
+import { UsageError } from "#lib/errors.ts";
+import { duration, type Flag, text, withoutVariable } from "#lib/flags/flags.ts";
+import { retentionFlag } from "../rules/backups/retention-flag.ts";
 
 const WEEK_MS = 7 * 86_400_000;
 

@@ -1,5 +1,5 @@
 /** The flag that says which backups to keep. Pure. */
-import { type Flag, text } from "./flags.ts";
+import { type Flag, text } from "#lib/flags/flags.ts";
 
 const RULES = ["last", "hourly", "daily", "weekly"] as const;
 /** A recovery cannot list more backups than this. */

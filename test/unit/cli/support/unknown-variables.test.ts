@@ -1,7 +1,7 @@
 /** A misspelt variable is reported. Variables of other commands and of Kubernetes are not. */
 import { describe, expect, test } from "vitest";
+import { describeUnknownVariable, findUnknownVariables } from "#cli/support/unknown-variables.ts";
 import { integer, text } from "#lib/flags/flags.ts";
-import { describeUnknownVariable, findUnknownVariables } from "#lib/flags/unknown-variables.ts";
 
 const SERVE = { Registry: { data: text("folder"), "max-size": integer("largest size", 100, 1, 1000) } };
 const NEW = { Token: { size: integer("members", 3, 1, 1000) } };
