@@ -9,9 +9,6 @@ import { foundCluster } from "#etcd-core/members/founding.ts";
 import { must } from "#lib/assert.ts";
 import { isExpectedError, RefusedError, toProblem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
-import { raceWithAbort, withScope } from "./abort.ts";
-import type { AgentContext, Upkeep } from "./agent-context.ts";
-import { LocalMachine } from "./local-machine.ts";
 import type { Machine, MemberProcess } from "./machine.ts";
 import { callBack } from "./membership/call-back.ts";
 import { checkAndStoreRemoval, findMovedPeers } from "./membership/check-restart.ts";
@@ -52,10 +49,13 @@ import {
 import type { Attempt } from "./rules/recovery/attempt.ts";
 import type { RecoveryOrder } from "./rules/recovery/recovery-request.ts";
 import { createWaitLog, type JoinLogger, type WaitLog } from "./rules/wait-log.ts";
+import type { AgentContext, Upkeep } from "./state/agent-context.ts";
+import { announceExit, watchMachine } from "./state/keep-polling.ts";
+import { LocalMachine } from "./state/local-state.ts";
+import { raceWithAbort, withScope } from "./system/abort.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 import { checkStop } from "./upkeep/check-stop.ts";
 import { Restarter } from "./upkeep/restarter.ts";
-import { announceExit, watchMachine } from "./watch-machine.ts";
 
 /** The pause before a step that could not go on is tried again. */
 const RETRY_MS = 5000;

@@ -2,8 +2,6 @@
 
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { EnvironmentError, hasCode, RefusedError, toProblem } from "#lib/errors.ts";
-import { withScope } from "../abort.ts";
-import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../agent-context.ts";
 import type { BackupSettings } from "../member/settings/agent-settings.ts";
 import type { BackupRequest, PieceQuery } from "../rules/agent-api.ts";
 import type { AgentState } from "../rules/agent-state.ts";
@@ -12,6 +10,8 @@ import { type BackupIo, BackupSchedule, type BackupTurn } from "../rules/backups
 import { updateBackupStatus } from "../rules/backups/backup-status.ts";
 import { listHeldBackups, type RetentionFacts } from "../rules/backups/retention.ts";
 import type { ListedBackup, MachineStatus, MemberIds } from "../rules/machine-status.ts";
+import type { AgentContext, BackupKeeper, BackupWorker, StateStore } from "../state/agent-context.ts";
+import { withScope } from "../system/abort.ts";
 import { ChainKeeper, ChainMemory } from "./pieces/chain-keeper.ts";
 import { explainSnapshotError } from "./save-snapshot.ts";
 

@@ -10,13 +10,13 @@ import { probeConnection } from "#net/client/probe-connection.ts";
 import { getDowngradeEnabled, getMembers, getVersion } from "#node/peer/cluster-http.ts";
 import { getHashKv } from "#node/peer/hash-http.ts";
 import type { KeyspaceHash } from "#node/peer/interfaces.ts";
-import { createAbortableClock } from "../abort.ts";
 import type { AskAgent } from "../machine.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";
 import type { ClusterMembers, MachineStatus, MemberStatus } from "../rules/machine-status.ts";
 import { type ClusterVersions, parseMinor } from "../rules/membership/check-version.ts";
 import type { AccessFailure } from "../rules/membership/explain-access-failure.ts";
 import { type PeerTraffic, parseMemberMetrics, toPeerTraffic } from "../rules/membership/peer-traffic.ts";
+import { createAbortableClock } from "../system/abort.ts";
 import { type ClusterAccess, classifyPeerFailure } from "./cluster-access.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;

@@ -4,8 +4,6 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError } from "#lib/errors.ts";
-import { withScope } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { AgentNetwork, Machine } from "../machine.ts";
 import { type CallBackRequest, type CallBackResult, NoAnswerError } from "../rules/agent-api.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
@@ -13,6 +11,8 @@ import type { MachineStatus } from "../rules/machine-status.ts";
 import { listVoters, sharesUrl } from "../rules/members.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import type { VoterProbeResult } from "../rules/membership/watch-learner.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { withScope } from "../system/abort.ts";
 import type { ProbeLearner } from "./replacement.ts";
 
 /** The maximum number of machines to ask, and of addresses to call for one machine. */

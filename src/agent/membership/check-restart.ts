@@ -3,8 +3,6 @@
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { assert } from "#lib/assert.ts";
 import { isExpectedError } from "#lib/errors.ts";
-import { withConnection, withScope } from "../abort.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import type { ClusterMembers, DataStatus } from "../rules/machine-status.ts";
 import { sharesUrl } from "../rules/members.ts";
 import {
@@ -15,6 +13,8 @@ import {
   START,
 } from "../rules/membership/decide-restart.ts";
 import { chooseTarget } from "../rules/next-step.ts";
+import type { LocalMachine } from "../state/local-state.ts";
+import { withConnection, withScope } from "../system/abort.ts";
 import { toNewcomer } from "./join-cluster.ts";
 import { Restart } from "./restart.ts";
 

@@ -2,14 +2,14 @@
 
 import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
-import { withConnection } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { Clock, Machine, MemberNetwork, OpenCluster } from "../machine.ts";
 import { buildExistingCluster, type Newcomer } from "../rules/membership/decide-join.ts";
 import type { Admission } from "../rules/membership/survey.ts";
 import { getVacancyBackoffMs } from "../rules/membership/watch-learner.ts";
 import type { JoinTarget } from "../rules/next-step.ts";
 import { createWaitLog, type JoinLogger } from "../rules/wait-log.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { withConnection } from "../system/abort.ts";
 import { createLearnerProbe } from "./call-back.ts";
 import { checkLocalMachine, checkNoProxy, NewcomerChecks } from "./newcomer-checks.ts";
 import { type JoinChecks, type JoinOutcome, poll, Replacement } from "./replacement.ts";

@@ -5,7 +5,6 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { SIDES } from "#discovery-api/signed/protection.ts";
 import { catchRejection, hasCode, type Problem, RefusedError } from "#lib/errors.ts";
 import { isMajority } from "#lib/quorum.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { Machine, MemberNetwork } from "../machine.ts";
 import { type Contact, isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
 import { checkRevoked } from "../rules/health/compare-settings.ts";
@@ -15,6 +14,7 @@ import { checkStoredVersion, checkVersion } from "../rules/membership/check-vers
 import type { JoinDecision } from "../rules/membership/decide-join.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import { checkQuota } from "../rules/space.ts";
+import type { AgentContext } from "../state/agent-context.ts";
 import { checkReachable } from "./call-back.ts";
 
 /** A check that is older than this is repeated before a change, or after another failed survey. */

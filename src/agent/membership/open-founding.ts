@@ -1,11 +1,11 @@
 /** Connects `Founding` to a machine. */
 import { checkMemberName } from "#discovery-api/client/registration/rules.ts";
 import { isSameFounder } from "#discovery-api/signed/supersedes.ts";
-import { raceWithAbort } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { Contact } from "../rules/contact.ts";
 import { checkFounderVersions, type ProgramVersion } from "../rules/membership/check-version.ts";
 import type { JoinLogger } from "../rules/wait-log.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { raceWithAbort } from "../system/abort.ts";
 import { callAgent, checkReachable } from "./call-back.ts";
 import { type FounderCalls, Founding, type FoundingIo } from "./founding.ts";
 import { checkLocalMachine, checkNoProxy, tryProgram } from "./newcomer-checks.ts";

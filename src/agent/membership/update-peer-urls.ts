@@ -10,8 +10,6 @@ import { Cluster, KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { toNumericId, withHexId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, formatProblem, RefusedError } from "#lib/errors.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
-import { withConnection, withScope } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { ClusterLocation } from "../machine.ts";
 import { openClusterAccess, openMember } from "../member/cluster-access.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
@@ -24,6 +22,8 @@ import { formatMemberLabel, hasMoved, listMemberPeerUrls } from "../rules/member
 import { decideMove, findDisplacedPeers, isParked } from "../rules/membership/decide-move.ts";
 import { JOIN_RECORD_KEY } from "../rules/membership/join-record.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { withConnection, withScope } from "../system/abort.ts";
 import { callAgent, requestCallBack } from "./call-back.ts";
 import { withClusterErrors } from "./member-link.ts";
 import { POLL_MS } from "./replacement.ts";

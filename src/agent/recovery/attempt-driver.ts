@@ -4,9 +4,7 @@ import { formatId } from "#etcd-api/proto/member-id.ts";
 import { type FoundedCluster, foundCluster } from "#etcd-core/members/founding.ts";
 import { isExpectedError, type Problem, RefusedError, toProblem } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { withScope } from "../abort.ts";
 import { findMachines } from "../api/find-machines.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import type { AgentNetwork } from "../machine.ts";
 import type { AgentApi } from "../rules/agent-api.ts";
 import { abortAttempt, commitAttempt, recordAttempt } from "../rules/agent-state.ts";
@@ -17,6 +15,8 @@ import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts
 import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
 import { confirmPlan, createLineage } from "../rules/recovery/confirm-plan.ts";
 import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery/recovery-request.ts";
+import type { LocalMachine } from "../state/local-state.ts";
+import { withScope } from "../system/abort.ts";
 
 /**
  * This machine's address in a survey. Calls to it bypass the network, so a recovery works even if the machine's own

@@ -5,11 +5,11 @@
 
 import { isExpectedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import { applyGreeting, type Greeting, type GreetingChannel } from "../rules/agent-state.ts";
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import { hasMoved, listVoters } from "../rules/members.ts";
+import type { LocalMachine } from "../state/local-state.ts";
 
 /**
  * The pause between two calls to one address: while this machine is frozen, while both members serve in the same

@@ -4,13 +4,13 @@
  */
 
 import { isExpectedError, type Problem, toProblem } from "#lib/errors.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import { checkReachable } from "../membership/call-back.ts";
 import { checkNoProxy, tryProgram } from "../membership/newcomer-checks.ts";
 import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import { sharesUrl } from "../rules/members.ts";
+import type { LocalMachine } from "../state/local-state.ts";
 
 export class Rehearsal {
   readonly #local: LocalMachine;

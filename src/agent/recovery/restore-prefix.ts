@@ -5,7 +5,6 @@
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
 import { plural } from "#lib/plural.ts";
-import { raceWithAbort } from "../abort.ts";
 import { findMachines } from "../api/find-machines.ts";
 import type { AgentApi, InspectionQuery } from "../rules/agent-api.ts";
 import { describeReach, getAppliedPieces, toExactTarget } from "../rules/backups/restore-target.ts";
@@ -21,6 +20,7 @@ import { type ClusterStatus, toClusterStatus } from "../rules/health/cluster-sta
 import { checkRoomForKeys, choosePrefixSource, type PrefixSource } from "../rules/recovery/plan-prefix.ts";
 import { type BackupOrigin, formatTarget, type RestoreTarget } from "../rules/recovery/recovery-request.ts";
 import { listBackupSources, listDataSources } from "../rules/recovery/recovery-source.ts";
+import { raceWithAbort } from "../system/abort.ts";
 import { formatKeys, joinNames, LATEST_HAS_MISTAKES, listBackupWarnings } from "./format-plan.ts";
 import type { RecoveryIo } from "./recover-cluster.ts";
 

@@ -5,10 +5,10 @@ import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { isExpectedError } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import { createAbortableClock } from "../abort.ts";
 import type { AgentSettings, AgentTokenSettings } from "../member/settings/agent-settings.ts";
 import { listLocalAddresses, type StartContext } from "../member/settings/find-address.ts";
 import { type DefaultsRecord, writeDefaultsRecord } from "../member/settings/previous-run.ts";
+import { createAbortableClock } from "../system/abort.ts";
 import { findTokenKey, readTokenKey, toPreviousSettings, tryQueryService } from "../token/open-token.ts";
 import { CertificateFiles, type CertificateHosts, listCertificateHosts } from "./certificate-files.ts";
 

@@ -7,8 +7,8 @@ import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { isExpectedError, RefusedError } from "#lib/errors.ts";
 import { HttpClient } from "#net/client/outside-client.ts";
-import { withScope } from "../abort.ts";
 import type { AgentTokenSettings } from "../member/settings/agent-settings.ts";
+import { withScope } from "../system/abort.ts";
 
 /**
  * Creates the token's client, but does not connect yet.

@@ -1,11 +1,11 @@
 /** Asks every member's agent whether one more machine may stop. */
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
-import { withScope } from "../abort.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import { getOwnCluster } from "../rules/health/cluster-status.ts";
 import { assessStop, type Readiness, type StopEvidence } from "../rules/health/readiness.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
+import type { LocalMachine } from "../state/local-state.ts";
+import { withScope } from "../system/abort.ts";
 
 /** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
 const RESPONSE_TIMEOUT_MS = 2000;

@@ -9,8 +9,6 @@ import * as rpc from "#etcd-api/proto/gen/rpc_pb.ts";
 import { toNumericId } from "#etcd-api/proto/member-id.ts";
 import type { RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
-import { withConnection } from "../abort.ts";
-import type { Upkeep } from "../agent-context.ts";
 import { keepBackingUp } from "../backup/keep-backing-up.ts";
 import type { AskAgent, ClusterLocation } from "../machine.ts";
 import { openClusterAccess } from "../member/cluster-access.ts";
@@ -23,6 +21,8 @@ import { withClusterErrors } from "../membership/member-link.ts";
 import { updatePeerUrls } from "../membership/update-peer-urls.ts";
 import type { MemberIds } from "../rules/machine-status.ts";
 import { ADVERTISE_ADVICE, hidesClientUrls } from "../rules/membership/explain-access-failure.ts";
+import type { Upkeep } from "../state/agent-context.ts";
+import { withConnection } from "../system/abort.ts";
 import { runUpkeep, type UpkeepIo } from "./run-upkeep.ts";
 import type { Maintenance } from "./space-keeper.ts";
 

@@ -3,7 +3,6 @@
 import type { MemberEvidence } from "#discovery-api/health/member-health.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { toReportedText } from "#discovery-api/signed/parse-message.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { AskAgent, Clock, MemberNetwork } from "../machine.ts";
 import { skipSilentAgents } from "../rules/agent-api.ts";
 import { toMemberBackups } from "../rules/backups/summarize-backups.ts";
@@ -16,6 +15,7 @@ import {
   type MachineStatus,
   toMemberEvidence,
 } from "../rules/machine-status.ts";
+import type { AgentContext } from "../state/agent-context.ts";
 
 /** A member that was healthy gets a second chance after this pause, so that one lost packet does not change DNS. */
 const RECHECK_MS = 1000;

@@ -1,8 +1,6 @@
 /** An agent's part in `quorate restart`: it waits for its turn, and then has the supervisor stop the member. */
 
 import { EnvironmentError, hasCode, isExpectedError, RefusedError } from "#lib/errors.ts";
-import { raceWithAbort, withConnection, withScope } from "../abort.ts";
-import type { LocalMachine } from "../local-machine.ts";
 import type { MemberProcess, OpenCluster } from "../machine.ts";
 import type { RestartOrder, RestartResult } from "../rules/agent-api.ts";
 import { checkUpgrade } from "../rules/etcd-releases.ts";
@@ -11,6 +9,8 @@ import { listMemberPeerUrls } from "../rules/members.ts";
 import { checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
 import { assessRestart, needsTurn } from "../rules/restart.ts";
+import type { LocalMachine } from "../state/local-state.ts";
+import { raceWithAbort, withConnection, withScope } from "../system/abort.ts";
 import { checkStop } from "./check-stop.ts";
 
 /** A member that has not shut down after this long hangs, and is killed. etcd waits about 7 s for its clients' streams. */

@@ -18,8 +18,6 @@ import {
 } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { withConnection } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { Clock, ClusterLocation } from "../machine.ts";
 import { createLearnerProbe } from "../membership/call-back.ts";
 import { POLL_MS, Replacement } from "../membership/replacement.ts";
@@ -29,6 +27,8 @@ import { hasMoved } from "../rules/members.ts";
 import { isMovedLearner } from "../rules/membership/decide-restart.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { withConnection } from "../system/abort.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
 import { type Maintenance, SpaceKeeper } from "./space-keeper.ts";

@@ -14,8 +14,6 @@ import { QUOTA_SHARES } from "#discovery-api/health/thresholds.ts";
 import type { ReportedAlarm } from "#discovery-api/signed/messages.ts";
 import { EnvironmentError, isExpectedError, RefusedError, toError } from "#lib/errors.ts";
 import { formatHumanBytes } from "#lib/go/human-bytes.ts";
-import { withConnection } from "../abort.ts";
-import type { AgentContext } from "../agent-context.ts";
 import type { Clock, OpenCluster } from "../machine.ts";
 import { getChangeTimeoutMs, POLL_MS, withClusterLock } from "../membership/replacement.ts";
 import {
@@ -41,6 +39,8 @@ import {
   RevisionHistory,
 } from "../rules/space.ts";
 import { createWaitLog, type WaitLog } from "../rules/wait-log.ts";
+import type { AgentContext } from "../state/agent-context.ts";
+import { withConnection } from "../system/abort.ts";
 
 /**
  * The calls with which the agent makes room in its own member's database.

@@ -1,8 +1,8 @@
 /** `quorate restart`: applies a new setting or version, one machine at a time. */
 
 import { setMaxListeners } from "node:events";
-import { createAbortableClock } from "#agent/abort.ts";
-import { restartCluster } from "#agent/restart-cluster.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
+import { restartCluster } from "#agent/upkeep/restart-cluster.ts";
 import { rejectEmpty } from "#discovery-api/signed/secret-flags.ts";
 import { boolean, duration, text, withoutVariable } from "#lib/flags/flags.ts";
 import { exitOnOutputError } from "#lib/terminal/exit-on-output-error.ts";

@@ -1,11 +1,11 @@
 /** The parts that `quorate recover` and `quorate restore` share: their flags, their questions, and Ctrl-C. */
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { createAbortableClock } from "#agent/abort.ts";
 import { readHints } from "#agent/api/find-machines.ts";
 import { recoverCluster } from "#agent/recovery/recover-cluster.ts";
 import { type PrefixIo, type PrefixRequest, restorePrefix } from "#agent/recovery/restore-prefix.ts";
 import type { RecoveryRequest } from "#agent/rules/recovery/recovery-request.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { getErrorMessage, hasCode, RefusedError } from "#lib/errors.ts";

@@ -3,14 +3,14 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createAbortableClock } from "#agent/abort.ts";
-import type { AgentContext } from "#agent/agent-context.ts";
 import { keepBackingUp } from "#agent/backup/keep-backing-up.ts";
 import { MachineBackups } from "#agent/backup/machine-backups.ts";
 import type { Machine } from "#agent/machine.ts";
 import { readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { readMetadata } from "#etcd-core/wal/contents.ts";

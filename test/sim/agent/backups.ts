@@ -1,6 +1,5 @@
 /** The backups in a shared bucket or beside each machine, and the real schedule, chains and retention that keep them. */
 
-import type { AgentContext, BackupMember, BackupWorker } from "#agent/agent-context.ts";
 import { createEncryptedFormat } from "#agent/backup/backup-format.ts";
 import { listBackups, pruneBackups } from "#agent/backup/jobs/backup-jobs.ts";
 import { MachineBackups } from "#agent/backup/machine-backups.ts";
@@ -8,6 +7,7 @@ import { type BackupInfo, compareNewestFirst } from "#agent/rules/backups/backup
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { PruneOrder } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup } from "#agent/rules/machine-status.ts";
+import type { AgentContext, BackupMember, BackupWorker } from "#agent/state/agent-context.ts";
 import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { checkBackupFailure, OBSERVE_MS, ScheduleChecker } from "./checkers/backups-are-regular.ts";

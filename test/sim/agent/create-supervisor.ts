@@ -1,9 +1,9 @@
 /** The counterpart of src/agent/agent.ts: connects the real supervisor and upkeep to a simulated machine. */
 
 import { type Logger, type LoggerOptions, pino } from "pino";
-import type { AgentContext } from "#agent/agent-context.ts";
 import type { Machine } from "#agent/machine.ts";
 import { PeerUrlKeeper } from "#agent/membership/update-peer-urls.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
 import { Supervisor } from "#agent/supervisor.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";
 import { runUpkeep, type UpkeepIo } from "#agent/upkeep/run-upkeep.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { AddressBook } from "#agent/agent-context.ts";
+import { AddressBook } from "#agent/state/agent-context.ts";
 import { openStore } from "./open-store.ts";
 import { makeContact, makeLineage, makeMember, makeMembers } from "./rules/builders.ts";
 import { makeAnnouncement, makeVerifiedReport, stubToken } from "./token/stub-token.ts";

@@ -4,7 +4,7 @@ import { ChildProgram } from "#agent/member/process/child-program.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { createMachine } from "#agent/real-machine.ts";
+import { createMachine } from "#agent/system/real-machine.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";

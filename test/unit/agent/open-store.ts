@@ -1,7 +1,7 @@
 import { vi } from "vitest";
-import { StateStore } from "#agent/agent-context.ts";
 import type { Machine } from "#agent/machine.ts";
 import type { AgentState } from "#agent/rules/agent-state.ts";
+import { StateStore } from "#agent/state/agent-context.ts";
 import { makeState } from "./rules/builders.ts";
 
 /** A store whose disk, log and listener are spies. */

@@ -9,7 +9,7 @@ import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { LeaderCluster } from "#agent/membership/remove-members.ts";
-import { openMemberNetwork } from "#agent/real-machine.ts";
+import { openMemberNetwork } from "#agent/system/real-machine.ts";
 import { openMaintenance } from "#agent/upkeep/create-upkeep.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { MemberConnection } from "#etcd-api/client/member-connection.ts";

@@ -6,7 +6,6 @@
 import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createAbortableClock, withConnection } from "#agent/abort.ts";
 import { checkSnapshot, type DatabaseScan } from "#agent/member/data/database-file.ts";
 import { moveDurably } from "#agent/member/data/move-data-aside.ts";
 import { createOwnConnector } from "#agent/member/own-connector.ts";
@@ -18,6 +17,7 @@ import type { ChainProgress, ChainStart } from "#agent/rules/backups/pieces.ts";
 import type { PruneOrder } from "#agent/rules/backups/retention.ts";
 import type { ListedBackup, MemberIds } from "#agent/rules/machine-status.ts";
 import type { AppliedPieces } from "#agent/rules/recovery/recovery-request.ts";
+import { createAbortableClock, withConnection } from "#agent/system/abort.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { hasCode, RefusedError, toProblem } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";

@@ -4,7 +4,6 @@
  */
 
 import type { Logger } from "pino";
-import type { BackupWorker } from "#agent/agent-context.ts";
 import type { Clock, Machine } from "#agent/machine.ts";
 import type { PieceQuery } from "#agent/rules/agent-api.ts";
 import type { BackupInfo } from "#agent/rules/backups/backup-info.ts";
@@ -22,6 +21,7 @@ import {
   type MachineStatus,
   type MemberStatus,
 } from "#agent/rules/machine-status.ts";
+import type { BackupWorker } from "#agent/state/agent-context.ts";
 import { toProblem } from "#lib/errors.ts";
 import { computeBackoffMs } from "#lib/limits/backoff.ts";
 

@@ -1,6 +1,6 @@
 /** Completes a member's settings as `quorate join` would: with the join URL's token, and this machine's name and address. */
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { prepareMachine } from "#agent/prepare-machine.ts";
+import { prepareMachine } from "#agent/start/complete-settings.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";

@@ -1,8 +1,8 @@
 /** Performs a dry run of `quorate join`, with the member's own credentials. */
 
-import { type Explanation, explainJoin } from "#agent/dry-run.ts";
 import { type AgentSettings, toMemberSettings } from "#agent/member/settings/agent-settings.ts";
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
+import { type Explanation, explainJoin } from "#agent/start/dry-run.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import type { InspectedLaunch } from "../files/launch.ts";

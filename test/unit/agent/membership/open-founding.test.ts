@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { AgentContext } from "#agent/agent-context.ts";
 import { openFounding } from "#agent/membership/open-founding.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 
 test("a name with a comma is rejected before a join asks or changes anything", () => {

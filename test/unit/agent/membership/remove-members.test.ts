@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createAbortableClock } from "#agent/abort.ts";
 import { type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { report } from "#test/unit/discovery/support/signed-messages.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { LocalMachine } from "#agent/local-machine.ts";
 import { Greeter } from "#agent/recovery/greeter.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
+import type { LocalMachine } from "#agent/state/local-state.ts";
 import { member } from "#test/unit/discovery/support/signed-messages.ts";
 
 test.for([

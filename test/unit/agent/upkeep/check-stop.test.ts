@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LocalMachine } from "#agent/local-machine.ts";
+import type { LocalMachine } from "#agent/state/local-state.ts";
 import { checkStop } from "#agent/upkeep/check-stop.ts";
 
 const AWAITED_INDEX = 500;

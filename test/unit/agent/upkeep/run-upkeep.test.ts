@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { raceWithAbort } from "#agent/abort.ts";
-import type { AgentContext } from "#agent/agent-context.ts";
 import { Replacement } from "#agent/membership/replacement.ts";
 import type { Lineage } from "#agent/rules/lineage.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
+import type { AgentContext } from "#agent/state/agent-context.ts";
+import { raceWithAbort } from "#agent/system/abort.ts";
 import { adoptCluster } from "#agent/token/adopt-cluster.ts";
 import { openReportMemory } from "#agent/token/report-memory.ts";
 import { TokenReader } from "#agent/token/token-reader.ts";

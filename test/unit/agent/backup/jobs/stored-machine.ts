@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { MachineDisk, type MachineDiskOptions } from "#agent/real-disk.ts";
+import { MachineDisk, type MachineDiskOptions } from "#agent/system/real-disk.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { InternalRaftRequestSchema } from "#etcd-api/proto/gen/raft_internal_pb.ts";

@@ -2,11 +2,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { createAbortableClock } from "#agent/abort.ts";
 import { readRecords } from "#agent/backup/pieces/piece-format.ts";
 import { ChainRecorder } from "#agent/backup/pieces/record-chain.ts";
 import { BackupError } from "#agent/rules/backups/backup-status.ts";
 import type { ChainProgress } from "#agent/rules/backups/pieces.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
 import type { MemberConnection } from "#etcd-api/client/member-connection.ts";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { LeaseSchema } from "#etcd-api/proto/gen/lease_pb.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { createAbortableClock } from "#agent/abort.ts";
 import { Departure, type ShrinkingCluster } from "#agent/membership/departure.ts";
 import { type Removal, shrinkCluster } from "#agent/membership/remove-members.ts";
 import { decideLeave, type LeaderSurvey, type LeaveGoal } from "#agent/rules/membership/decide-leave.ts";
 import { withLeft } from "#agent/rules/membership/join-record.ts";
+import { createAbortableClock } from "#agent/system/abort.ts";
 
 /** Each word is a member's name. The marks are `*` leader, `-` unhealthy, `+` joining learner, `!` unhealthy joining learner and `?` other learner. */
 function parseSurvey(text: string): LeaderSurvey {

@@ -9,13 +9,13 @@ import { plural } from "#lib/plural.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { alignColumns } from "#lib/terminal/align-columns.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { findMachines, type MachineHints } from "./api/find-machines.ts";
-import { type FollowIo, printOnce } from "./recovery/follow-attempt.ts";
-import { joinNames } from "./recovery/format-plan.ts";
-import { assessCluster } from "./rules/health/assess-cluster.ts";
-import { type ClusterStatus, toClusterStatus } from "./rules/health/cluster-status.ts";
-import { compareSettings, describeChanges } from "./rules/health/compare-settings.ts";
-import type { AnsweringMachine } from "./rules/machine-survey.ts";
+import { findMachines, type MachineHints } from "../api/find-machines.ts";
+import { type FollowIo, printOnce } from "../recovery/follow-attempt.ts";
+import { joinNames } from "../recovery/format-plan.ts";
+import { assessCluster } from "../rules/health/assess-cluster.ts";
+import { type ClusterStatus, toClusterStatus } from "../rules/health/cluster-status.ts";
+import { compareSettings, describeChanges } from "../rules/health/compare-settings.ts";
+import type { AnsweringMachine } from "../rules/machine-survey.ts";
 import {
   AWAIT_VOTER,
   classifyMachine,
@@ -28,7 +28,7 @@ import {
   planRestart,
   type RestartRequest,
   rankMachine,
-} from "./rules/restart.ts";
+} from "../rules/restart.ts";
 
 const POLL_MS = 500;
 /** An agent that is silent for this long in total is not coming back, or keeps exiting. */

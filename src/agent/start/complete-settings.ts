@@ -8,24 +8,24 @@ import { readSecretFile } from "#discovery-api/client/signed/read-secret-file.ts
 import type { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { hasCode, isExpectedError, RefusedError, UsageError } from "#lib/errors.ts";
-import { readPortRecord } from "./api/port-record.ts";
-import { getAgentFolder } from "./member/data/data-location.ts";
-import { describeData } from "./member/data/read-data.ts";
-import { readStateFile } from "./member/data/state-file.ts";
-import type { AgentSettings } from "./member/settings/agent-settings.ts";
+import { readPortRecord } from "../api/port-record.ts";
+import { getAgentFolder } from "../member/data/data-location.ts";
+import { describeData } from "../member/data/read-data.ts";
+import { readStateFile } from "../member/data/state-file.ts";
+import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import {
   applyDefaults,
   findGivenHost,
   listPeerUrls,
   wantsDefaults,
-} from "./member/settings/default-settings.ts";
-import { findAddress, type StartContext } from "./member/settings/find-address.ts";
-import { type PreviousRun, readPreviousRun } from "./member/settings/previous-run.ts";
-import type { JoinCommand } from "./member/settings/read-join-command.ts";
-import { DryRunFiles } from "./tls/certificate-files.ts";
-import { CertificateKeeper } from "./tls/certificate-keeper.ts";
-import { withOwnCredentials } from "./tls/own-credentials.ts";
-import { findTokenKey, readTokenKey, tryQueryService } from "./token/open-token.ts";
+} from "../member/settings/default-settings.ts";
+import { findAddress, type StartContext } from "../member/settings/find-address.ts";
+import { type PreviousRun, readPreviousRun } from "../member/settings/previous-run.ts";
+import type { JoinCommand } from "../member/settings/read-join-command.ts";
+import { DryRunFiles } from "../tls/certificate-files.ts";
+import { CertificateKeeper } from "../tls/certificate-keeper.ts";
+import { withOwnCredentials } from "../tls/own-credentials.ts";
+import { findTokenKey, readTokenKey, tryQueryService } from "../token/open-token.ts";
 
 export interface PreparedMachine {
   readonly command: JoinCommand;

@@ -32,17 +32,16 @@ import { listFilesWithSuffix } from "#lib/files/list-files-with-suffix.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncPath } from "#lib/files/sync-directory.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
-import { raceWithAbort } from "./abort.ts";
-import { deriveBackupKeys } from "./backup/backup-format.ts";
-import type { BackupStoreAccess } from "./backup/backup-store.ts";
+import { deriveBackupKeys } from "../backup/backup-format.ts";
+import type { BackupStoreAccess } from "../backup/backup-store.ts";
 import {
   estimateFetchMemoryMib,
   JOB_MEMORY_MIB,
   PIECES_MEMORY_MIB,
   runBackupJob,
   runJob,
-} from "./backup/jobs/run-job.ts";
-import type { BuildOptions, Disk } from "./machine.ts";
+} from "../backup/jobs/run-job.ts";
+import type { BuildOptions, Disk } from "../machine.ts";
 import {
   type DataLocation,
   explainDiskError,
@@ -52,16 +51,17 @@ import {
   locateAside,
   locateStaged,
   withDiskErrors,
-} from "./member/data/data-location.ts";
-import { statData } from "./member/data/member-files.ts";
-import { clearData, moveDurably } from "./member/data/move-data-aside.ts";
-import { hasUnusedLog, readData, readIdentity } from "./member/data/read-data.ts";
-import { readStateFile, writeStateFile } from "./member/data/state-file.ts";
-import type { PieceQuery } from "./rules/agent-api.ts";
-import type { AgentState } from "./rules/agent-state.ts";
-import { BackupError } from "./rules/backups/backup-status.ts";
-import type { ListedBackup, StoredData } from "./rules/machine-status.ts";
-import type { AppliedPieces, BackupOrigin } from "./rules/recovery/recovery-request.ts";
+} from "../member/data/data-location.ts";
+import { statData } from "../member/data/member-files.ts";
+import { clearData, moveDurably } from "../member/data/move-data-aside.ts";
+import { hasUnusedLog, readData, readIdentity } from "../member/data/read-data.ts";
+import { readStateFile, writeStateFile } from "../member/data/state-file.ts";
+import type { PieceQuery } from "../rules/agent-api.ts";
+import type { AgentState } from "../rules/agent-state.ts";
+import { BackupError } from "../rules/backups/backup-status.ts";
+import type { ListedBackup, StoredData } from "../rules/machine-status.ts";
+import type { AppliedPieces, BackupOrigin } from "../rules/recovery/recovery-request.ts";
+import { raceWithAbort } from "./abort.ts";
 
 export interface MachineDiskOptions extends DataLocation {
   readonly token: string;

@@ -1,13 +1,13 @@
 import { expect, test, vi } from "vitest";
-import { LocalMachine } from "#agent/local-machine.ts";
-import { createTokenReader } from "#agent/real-machine.ts";
 import { listBackupWarnings } from "#agent/recovery/format-plan.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
+import { LocalMachine } from "#agent/state/local-state.ts";
+import { createTokenReader } from "#agent/system/real-machine.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { RUNNING } from "./backup/jobs/stored-machine.ts";
-import { openMachine, readJoin } from "./open-machine.ts";
-import { makeBackup, makeMachine } from "./rules/builders.ts";
+import { RUNNING } from "../backup/jobs/stored-machine.ts";
+import { openMachine, readJoin } from "../open-machine.ts";
+import { makeBackup, makeMachine } from "../rules/builders.ts";
 
 test("a damaged backup is only skipped in its own location, where the next backup then provides its revisions", async () => {
   const command = readJoin(`-- etcd --data-dir=${createTemporaryFolder()}`);

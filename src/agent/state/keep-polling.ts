@@ -4,13 +4,13 @@
  */
 import { isExpectedError, type RefusedError } from "#lib/errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
-import type { LocalMachine } from "./local-machine.ts";
-import type { Greeter } from "./recovery/greeter.ts";
-import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "./rules/choose-announcement.ts";
-import { hasLeader, type MachineStatus } from "./rules/machine-status.ts";
-import { listData } from "./rules/machine-survey.ts";
-import { createWaitLog } from "./rules/wait-log.ts";
-import { Announcer } from "./token/announcer.ts";
+import type { Greeter } from "../recovery/greeter.ts";
+import { chooseAnnouncement, ELECTION_MS, isAtNewAddress } from "../rules/choose-announcement.ts";
+import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
+import { listData } from "../rules/machine-survey.ts";
+import { createWaitLog } from "../rules/wait-log.ts";
+import { Announcer } from "../token/announcer.ts";
+import type { LocalMachine } from "./local-state.ts";
 
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
 const ROUND_MS = { min: 1000, max: 5000 };

@@ -19,21 +19,21 @@ import { probeConnection } from "#net/client/probe-connection.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { isUnknownAuthority } from "#net/pki/tls-error.ts";
+import { AgentPort } from "../api/agent-port.ts";
+import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "../machine.ts";
+import { type ClusterAccess, openClusterAccess } from "../member/cluster-access.ts";
+import { getAgentFolder } from "../member/data/data-location.ts";
+import { PeerProbe } from "../member/peer-probe.ts";
+import type { AgentSettings } from "../member/settings/agent-settings.ts";
+import { readProtection } from "../member/settings/rate-protection.ts";
+import { EtcdCluster } from "../membership/etcd-cluster.ts";
+import { BackupPreviews } from "../recovery/backup-previews.ts";
+import { isPlainUrl, listRemoteUrls } from "../rules/contact.ts";
+import { openToken, readTokenKey, toPreviousSettings } from "../token/open-token.ts";
+import { openReportMemory } from "../token/report-memory.ts";
+import { TokenReader } from "../token/token-reader.ts";
 import { createAbortableClock } from "./abort.ts";
-import { AgentPort } from "./api/agent-port.ts";
-import type { AskAgent, Machine, MemberNetwork, MemberProgram } from "./machine.ts";
-import { type ClusterAccess, openClusterAccess } from "./member/cluster-access.ts";
-import { getAgentFolder } from "./member/data/data-location.ts";
-import { PeerProbe } from "./member/peer-probe.ts";
-import type { AgentSettings } from "./member/settings/agent-settings.ts";
-import { readProtection } from "./member/settings/rate-protection.ts";
-import { EtcdCluster } from "./membership/etcd-cluster.ts";
 import { MachineDisk } from "./real-disk.ts";
-import { BackupPreviews } from "./recovery/backup-previews.ts";
-import { isPlainUrl, listRemoteUrls } from "./rules/contact.ts";
-import { openToken, readTokenKey, toPreviousSettings } from "./token/open-token.ts";
-import { openReportMemory } from "./token/report-memory.ts";
-import { TokenReader } from "./token/token-reader.ts";
 
 /**
  * On a new machine, rejects a damaged join URL or an invalid name before anything is written. A machine with data is

@@ -7,8 +7,8 @@ import { getAgentFolder } from "#agent/member/data/data-location.ts";
 import { applyDefaults } from "#agent/member/settings/default-settings.ts";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { OLD_CLUSTER, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
-import { openMachine, readJoin } from "./open-machine.ts";
+import { OLD_CLUSTER, RUNNING, storeMember } from "../backup/jobs/stored-machine.ts";
+import { openMachine, readJoin } from "../open-machine.ts";
 
 test("a machine finds its member's data with the log in --wal-dir", async () => {
   const { location } = await storeMember({ walDir: join(createTemporaryFolder(), "wal") });

@@ -1,7 +1,7 @@
 /** Ties work, connections and pauses to an AbortSignal, so that nothing outlives the step that started it. */
 import { setMaxListeners } from "node:events";
 import { pause } from "#discovery-api/client/registration/token-protocol.ts";
-import type { Clock } from "./machine.ts";
+import type { Clock } from "../machine.ts";
 
 /** One shared abort reason, because creating an error for each scope would capture a stack trace that nobody reads. */
 const ENDED = new Error("the work has ended");

@@ -12,7 +12,7 @@ import { createWal, walExists } from "#etcd-core/wal/wal.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { buildPut } from "#test/unit/etcd-core/state/mvcc/support/requests.ts";
-import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "./backup/jobs/stored-machine.ts";
+import { KEY, NEW_CLUSTER, openDisk, RUNNING, storeMember } from "../backup/jobs/stored-machine.ts";
 
 test("an agent's state is private, and outlasts the member's data", async () => {
   const { location } = await storeMember({});

@@ -9,13 +9,13 @@ import { dataDirAccessError, removeProxyFolder } from "#etcd-core/data-dir/data-
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
-import type { MemberProcess } from "./machine.ts";
-import { hasProxyData } from "./member/data/read-data.ts";
-import type { ChildProgram } from "./member/process/child-program.ts";
-import { resolveSrvSettings } from "./member/srv-settings.ts";
-import type { MemberStart } from "./membership/join-cluster.ts";
-import { type BootstrapOptions, checkTokenInUse, OpenJoiner } from "./membership/open-joiner.ts";
-import type { AgentOutcome } from "./supervisor.ts";
+import type { MemberProcess } from "../machine.ts";
+import { hasProxyData } from "../member/data/read-data.ts";
+import type { ChildProgram } from "../member/process/child-program.ts";
+import { resolveSrvSettings } from "../member/srv-settings.ts";
+import type { MemberStart } from "../membership/join-cluster.ts";
+import { type BootstrapOptions, checkTokenInUse, OpenJoiner } from "../membership/open-joiner.ts";
+import type { AgentOutcome } from "../supervisor.ts";
 
 /** Runs the member once, until it exits or the signal aborts. @throws RefusedError, EnvironmentError, or the signal's reason. */
 export async function runBootstrapOnly(

@@ -8,21 +8,20 @@ import {
   RefusedError,
   toProblem,
 } from "#lib/errors.ts";
-import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
-import { MachineBackups } from "./backup/machine-backups.ts";
-import type { AskAgent, Machine, MemberProcess } from "./machine.ts";
-import type { InspectionQuery } from "./rules/agent-api.ts";
+import { MachineBackups } from "../backup/machine-backups.ts";
+import type { AskAgent, Machine, MemberProcess } from "../machine.ts";
+import type { InspectionQuery } from "../rules/agent-api.ts";
 import {
   abortAfterRestart,
   countUnpromoted,
   EMPTY_STATE,
   rememberMember,
   toDataStatus,
-} from "./rules/agent-state.ts";
-import { rewindPastDamaged } from "./rules/backups/restore-target.ts";
-import type { BackupState } from "./rules/backups/restored-keys.ts";
-import { listAgentAddresses, toContact } from "./rules/contact.ts";
-import { isReplaced } from "./rules/lineage.ts";
+} from "../rules/agent-state.ts";
+import { rewindPastDamaged } from "../rules/backups/restore-target.ts";
+import type { BackupState } from "../rules/backups/restored-keys.ts";
+import { listAgentAddresses, toContact } from "../rules/contact.ts";
+import { isReplaced } from "../rules/lineage.ts";
 import {
   type BackupListing,
   type ClusterMembers,
@@ -37,11 +36,12 @@ import {
   type MemberStatus,
   type StartWarning,
   type StoredData,
-} from "./rules/machine-status.ts";
-import { MemberFailures } from "./rules/member-failures.ts";
-import { sharesUrl } from "./rules/members.ts";
-import type { BackupOrigin } from "./rules/recovery/recovery-request.ts";
-import type { TokenReader } from "./token/token-reader.ts";
+} from "../rules/machine-status.ts";
+import { MemberFailures } from "../rules/member-failures.ts";
+import { sharesUrl } from "../rules/members.ts";
+import type { BackupOrigin } from "../rules/recovery/recovery-request.ts";
+import type { TokenReader } from "../token/token-reader.ts";
+import { AddressBook, type AgentContext, StateStore } from "./agent-context.ts";
 
 /** How many damaged backups are remembered. Beyond this number, the earliest are forgotten and can be chosen again. */
 const DAMAGED_MAX = 64;
