@@ -16,7 +16,7 @@ import { resolveProgram } from "./member/process/spawn-member.ts";
 import type { JoinCommand } from "./member/settings/read-join-command.ts";
 import type { MemberExit, MemberFailure } from "./rules/machine-status.ts";
 import { explainBootstrapOnly, runBootstrapOnly } from "./start/bootstrap-only.ts";
-import { pinToken, prepareMachine } from "./start/complete-settings.ts";
+import { completeSettings, pinToken } from "./start/complete-settings.ts";
 import { explainJoin } from "./start/dry-run.ts";
 import { type AgentOutcome, Supervisor } from "./supervisor.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "./system/real-machine.ts";
@@ -109,7 +109,11 @@ export class Agent {
 
   async #runWithJoinUrl(signal: AbortSignal): Promise<AgentOutcome> {
     const logger = this.#logger;
-    const { command, chosen, issue } = await prepareMachine(this.#command, { logger, signal, isDry: false });
+    const { command, chosen, issue } = await completeSettings(this.#command, {
+      logger,
+      signal,
+      isDry: false,
+    });
     this.#command = command;
     this.#program = new ChildProgram(command, logger, writeRevocationFile);
     if (chosen !== undefined) logger.info(chosen, "chose this machine's settings");

@@ -50,8 +50,8 @@ import type { Attempt } from "./rules/recovery/attempt.ts";
 import type { RecoveryOrder } from "./rules/recovery/recovery-request.ts";
 import { createWaitLog, type JoinLogger, type WaitLog } from "./rules/wait-log.ts";
 import type { AgentContext, Upkeep } from "./state/agent-context.ts";
-import { announceExit, watchMachine } from "./state/keep-polling.ts";
-import { LocalMachine } from "./state/local-state.ts";
+import { announceExit, keepPolling } from "./state/keep-polling.ts";
+import { LocalState } from "./state/local-state.ts";
 import { raceWithAbort, withScope } from "./system/abort.ts";
 import type { TokenReader } from "./token/token-reader.ts";
 import { checkStop } from "./upkeep/check-stop.ts";
@@ -76,7 +76,7 @@ export class Supervisor implements AgentApi {
   readonly setFault: AgentContext["setFault"];
   readonly failures: MemberFailures;
   readonly #machine: Machine;
-  readonly #local: LocalMachine;
+  readonly #local: LocalState;
   readonly #greeter: Greeter;
   readonly #rehearsal: Rehearsal;
   readonly #restarter: Restarter;
@@ -95,7 +95,7 @@ export class Supervisor implements AgentApi {
   constructor(machine: Machine, token: TokenReader, upkeep: Upkeep) {
     const { signal } = this.#lifetime;
     setMaxListeners(0, signal);
-    const local = new LocalMachine(machine, token, signal);
+    const local = new LocalState(machine, token, signal);
     this.#machine = machine;
     this.#local = local;
     this.#rehearsal = new Rehearsal(local);
@@ -116,7 +116,7 @@ export class Supervisor implements AgentApi {
 
   /** Runs until the signal has shut the member down, or the machine has no place in the cluster. @throws RefusedError, EnvironmentError */
   async run(stop: AbortSignal): Promise<AgentOutcome> {
-    void watchMachine(this.#local, this.#greeter, () => this.#checkIntroduction(), {
+    void keepPolling(this.#local, this.#greeter, () => this.#checkIntroduction(), {
       signal: this.#lifetime.signal,
       stop,
     });

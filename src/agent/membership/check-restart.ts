@@ -13,7 +13,7 @@ import {
   START,
 } from "../rules/membership/decide-restart.ts";
 import { chooseTarget } from "../rules/next-step.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 import { withConnection, withScope } from "../system/abort.ts";
 import { toNewcomer } from "./join-cluster.ts";
 import { Restart } from "./restart.ts";
@@ -34,7 +34,7 @@ export interface RestartCheck {
  * cluster that has called this agent. It never asks machines that only a report names, because a report can be forged.
  */
 export async function checkRestart(
-  local: LocalMachine,
+  local: LocalState,
   check: RestartCheck,
   signal: AbortSignal,
 ): Promise<RestartDecision> {
@@ -50,7 +50,7 @@ export async function checkRestart(
 
 /** Runs `checkRestart`, and stores a removal, because the cluster may have no quorum at the next check. */
 export async function checkAndStoreRemoval(
-  local: LocalMachine,
+  local: LocalState,
   check: RestartCheck,
   signal: AbortSignal,
 ): Promise<RestartDecision> {
@@ -68,7 +68,7 @@ export async function checkAndStoreRemoval(
 }
 
 async function evaluateRestart(
-  local: LocalMachine,
+  local: LocalState,
   { data, introduction, isDry }: RestartCheck,
   signal: AbortSignal,
 ): Promise<RestartDecision> {
@@ -140,7 +140,7 @@ function toOwnData({ damage, clusterId, memberId }: DataStatus, targetId: string
  * this member, or if the member still runs at its listed address.
  */
 export async function findMovedPeers(
-  { machine, data, askOtherAgent }: LocalMachine,
+  { machine, data, askOtherAgent }: LocalState,
   { clusterId, members }: ClusterMembers,
   signal: AbortSignal,
 ): Promise<readonly string[] | undefined> {

@@ -15,7 +15,7 @@ import type { AnsweringMachine, MachineSurvey } from "../rules/machine-survey.ts
 import type { Attempt, AttemptStep } from "../rules/recovery/attempt.ts";
 import { confirmPlan, createLineage } from "../rules/recovery/confirm-plan.ts";
 import { formatCommand, formatExactCommand, type RecoveryOrder } from "../rules/recovery/recovery-request.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 import { withScope } from "../system/abort.ts";
 
 /**
@@ -39,13 +39,13 @@ export class AttemptDriver {
   sparesOwnMember = true;
   /** Cancels the running attempt. The supervisor calls this once the attempt is no longer recorded. */
   cancel: () => void = () => undefined;
-  readonly #local: LocalMachine;
+  readonly #local: LocalState;
   readonly #order: RecoveryOrder;
   readonly #cluster: FoundedCluster;
   readonly #network: AgentNetwork;
 
   /** @param self This machine's own agent. */
-  constructor(local: LocalMachine, self: AgentApi, order: RecoveryOrder) {
+  constructor(local: LocalState, self: AgentApi, order: RecoveryOrder) {
     const { contact, agents } = local.machine;
     const { id, generation, replaces, request } = order;
     this.#local = local;

@@ -9,7 +9,7 @@ import { applyGreeting, type Greeting, type GreetingChannel } from "../rules/age
 import { type Contact, listAgentAddresses, toContact } from "../rules/contact.ts";
 import type { ClusterMembers } from "../rules/machine-status.ts";
 import { hasMoved, listVoters } from "../rules/members.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 
 /**
  * The pause between two calls to one address: while this machine is frozen, while both members serve in the same
@@ -30,13 +30,13 @@ interface Call {
 export class Greeter {
   /** The last cluster that has called this machine but does not list its member at this address. */
   introduction: ClusterMembers | undefined;
-  readonly #local: LocalMachine;
+  readonly #local: LocalState;
   readonly #signal: AbortSignal;
   readonly #now: () => number;
   readonly #calls = new Map<string, Call>();
   #participants: readonly Contact[] = [];
 
-  constructor(local: LocalMachine, signal: AbortSignal) {
+  constructor(local: LocalState, signal: AbortSignal) {
     this.#local = local;
     this.#signal = signal;
     this.#now = local.machine.clock(signal).now;

@@ -10,15 +10,15 @@ import type { InspectionQuery } from "../rules/agent-api.ts";
 import type { Contact } from "../rules/contact.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
 import { sharesUrl } from "../rules/members.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 
 export class Rehearsal {
-  readonly #local: LocalMachine;
+  readonly #local: LocalState;
   /** Set while the member's ports are lent. */
   #loan: AbortSignal | undefined;
   #trial: Promise<void> | undefined;
 
-  constructor(local: LocalMachine) {
+  constructor(local: LocalState) {
     this.#local = local;
   }
 

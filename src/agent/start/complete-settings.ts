@@ -27,7 +27,7 @@ import { CertificateKeeper } from "../tls/certificate-keeper.ts";
 import { withOwnCredentials } from "../tls/own-credentials.ts";
 import { findTokenKey, readTokenKey, tryQueryService } from "../token/open-token.ts";
 
-export interface PreparedMachine {
+export interface CompletedSettings {
   readonly command: JoinCommand;
   /** The chosen settings, to show to the operator. Undefined if etcd's settings stay as they are. */
   readonly chosen: Readonly<Record<string, string>> | undefined;
@@ -42,7 +42,10 @@ export interface PreparedMachine {
  * Chooses the name, the address and the other defaults. It writes nothing to the data directory.
  * @throws UsageError, EnvironmentError, or the signal's reason.
  */
-export async function prepareMachine(given: JoinCommand, context: StartContext): Promise<PreparedMachine> {
+export async function completeSettings(
+  given: JoinCommand,
+  context: StartContext,
+): Promise<CompletedSettings> {
   const { etcd, settings } = given;
   if (!wantsDefaults(etcd)) return keepSettings(given, "etcd's settings have their own peer URLs");
   const { dataDir } = settings.member;
@@ -81,7 +84,7 @@ export async function prepareMachine(given: JoinCommand, context: StartContext):
   };
 }
 
-function keepSettings(command: JoinCommand, reason: string): PreparedMachine {
+function keepSettings(command: JoinCommand, reason: string): CompletedSettings {
   if (command.address !== "")
     throw new UsageError(`--address would have no effect, because ${reason}`, {
       advice: "remove --address (QUORATE_ADDRESS), and put the address in etcd's URLs",

@@ -20,11 +20,11 @@ import { checkVersion } from "../rules/membership/check-version.ts";
 import { decideJoin, describeLiveness, type JoinDecision } from "../rules/membership/decide-join.ts";
 import { hasUnheardMember } from "../rules/membership/liveness.ts";
 import { chooseNextStep, type JoinTarget, type PeersVerdict } from "../rules/next-step.ts";
-import { LocalMachine } from "../state/local-state.ts";
+import { LocalState } from "../state/local-state.ts";
 import { withConnection } from "../system/abort.ts";
 import { checkFirstStart, createMachine, createTokenReader } from "../system/real-machine.ts";
 import { writeRevocationFile } from "../tls/revocation-file.ts";
-import { type PreparedMachine, pinToken, prepareMachine } from "./complete-settings.ts";
+import { type CompletedSettings, completeSettings, pinToken } from "./complete-settings.ts";
 
 /** A dry run needs several surveys to see that a voter hangs. It gives up after this many if the leader keeps changing. */
 const SURVEYS_MAX = 10;
@@ -43,7 +43,7 @@ export interface Explanation {
  * @throws the errors with which the start would fail.
  */
 async function explainStep(
-  local: LocalMachine,
+  local: LocalState,
   peers: PeersVerdict | undefined,
   signal: AbortSignal,
   asksVersion: boolean,
@@ -97,7 +97,7 @@ async function explainStep(
 }
 
 async function explainAddition(
-  local: LocalMachine,
+  local: LocalState,
   target: JoinTarget,
   signal: AbortSignal,
   asksVersion: boolean,
@@ -153,14 +153,14 @@ export async function explainJoin(
   given: JoinCommand,
   logger: Logger,
   asksVersion = false,
-): Promise<Explanation & Pick<PreparedMachine, "chosen">> {
+): Promise<Explanation & Pick<CompletedSettings, "chosen">> {
   const settings = pinToken(given.settings);
   const ended = new AbortController();
   const { signal } = ended;
   setMaxListeners(0, signal);
   checkFirstStart(settings, signal);
   try {
-    const { command, chosen, issue } = await prepareMachine(
+    const { command, chosen, issue } = await completeSettings(
       { ...given, settings },
       { logger, signal, isDry: true },
     );
@@ -185,7 +185,7 @@ async function explainCommand(
   );
   const token = createTokenReader(settings, signal, { isReadOnly: true });
   try {
-    return await explainStep(new LocalMachine(machine, token, signal), undefined, signal, asksVersion);
+    return await explainStep(new LocalState(machine, token, signal), undefined, signal, asksVersion);
   } finally {
     await port.close();
   }

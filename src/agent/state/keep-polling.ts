@@ -10,7 +10,7 @@ import { hasLeader, type MachineStatus } from "../rules/machine-status.ts";
 import { listData } from "../rules/machine-survey.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import { Announcer } from "../token/announcer.ts";
-import type { LocalMachine } from "./local-state.ts";
+import type { LocalState } from "./local-state.ts";
 
 /** The pause between two rounds, and the age at which the token is read again. Both grow while nothing changes. */
 const ROUND_MS = { min: 1000, max: 5000 };
@@ -27,8 +27,8 @@ const LEADERLESS =
  * Runs until the signal aborts. Never rejects.
  * @param checkMembership Runs in each round in which the member has no leader, or has a new address.
  */
-export async function watchMachine(
-  local: LocalMachine,
+export async function keepPolling(
+  local: LocalState,
   greeter: Greeter,
   checkMembership: () => Promise<void>,
   { signal, stop }: { readonly signal: AbortSignal; readonly stop: AbortSignal },
@@ -105,7 +105,7 @@ export async function watchMachine(
  * announcement is public, so it only quotes an `incompatible` error.
  */
 export async function announceExit(
-  local: LocalMachine,
+  local: LocalState,
   { code, problem }: RefusedError,
   signal: AbortSignal,
 ): Promise<void> {

@@ -48,7 +48,7 @@ const DAMAGED_MAX = 64;
 /** A defragmentation only explains a member that neither serves nor advances for this long. After that, it is stuck. */
 const DEFRAGMENTATION_IDLE_MS = 120_000;
 
-export class LocalMachine implements AgentContext {
+export class LocalState implements AgentContext {
   readonly machine: Machine;
   readonly token: TokenReader;
   readonly store: StateStore;

@@ -4,7 +4,7 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { getOwnCluster } from "../rules/health/cluster-status.ts";
 import { assessStop, type Readiness, type StopEvidence } from "../rules/health/readiness.ts";
 import type { MachineStatus } from "../rules/machine-status.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 import { withScope } from "../system/abort.ts";
 
 /** An agent that takes longer counts as silent, because the other responses would go stale while we wait. */
@@ -21,7 +21,7 @@ const CATCH_UP_PAUSES_MS = [50, 450];
  * @throws the signal's reason.
  */
 export async function checkStop(
-  local: LocalMachine,
+  local: LocalState,
   signal: AbortSignal,
   assess = assessStop,
 ): Promise<Readiness> {
@@ -34,7 +34,7 @@ export async function checkStop(
   return verdict;
 }
 
-async function queryMembers(local: LocalMachine, signal: AbortSignal): Promise<StopEvidence> {
+async function queryMembers(local: LocalState, signal: AbortSignal): Promise<StopEvidence> {
   const own = await local.readStatus();
   const isMember = own.data?.state === "intact";
   // A spare has no member list of its own, so it takes the machines to ask from the report.

@@ -9,7 +9,7 @@ import { listMemberPeerUrls } from "../rules/members.ts";
 import { checkVersion } from "../rules/membership/check-version.ts";
 import type { JoinLock } from "../rules/membership/survey.ts";
 import { assessRestart, needsTurn } from "../rules/restart.ts";
-import type { LocalMachine } from "../state/local-state.ts";
+import type { LocalState } from "../state/local-state.ts";
 import { raceWithAbort, withConnection, withScope } from "../system/abort.ts";
 import { checkStop } from "./check-stop.ts";
 
@@ -19,7 +19,7 @@ const SHUTDOWN_MS = 30_000;
 const RELEASE_MS = 1000;
 
 export class Restarter {
-  readonly #local: LocalMachine;
+  readonly #local: LocalState;
   readonly #interrupt: () => void;
   readonly #signal: AbortSignal;
   #answer: Promise<RestartResult> | undefined;
@@ -27,7 +27,7 @@ export class Restarter {
   #onStopped: () => void = () => undefined;
 
   /** @param interrupt Ends the supervisor's current step. The supervisor then calls `stopMember` and `finish`. */
-  constructor(local: LocalMachine, interrupt: () => void, signal: AbortSignal) {
+  constructor(local: LocalState, interrupt: () => void, signal: AbortSignal) {
     this.#local = local;
     this.#interrupt = interrupt;
     this.#signal = signal;

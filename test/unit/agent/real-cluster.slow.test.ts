@@ -22,7 +22,7 @@ import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { updatePeerUrls } from "#agent/membership/update-peer-urls.ts";
 import { JOIN_LOCK_KEY } from "#agent/rules/membership/join-record.ts";
-import { LocalMachine } from "#agent/state/local-state.ts";
+import { LocalState } from "#agent/state/local-state.ts";
 import { withScope } from "#agent/system/abort.ts";
 import { createMachine, createTokenReader } from "#agent/system/real-machine.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
@@ -182,7 +182,7 @@ describe("an agent", () => {
     const readUrls = async () =>
       (await a.call(rpc.Cluster.method.memberList, { linearizable: true })).members[0]?.peerURLs;
     await withScope(a.signal, async (signal) => {
-      const local = new LocalMachine(machine, createTokenReader(settings, signal), signal);
+      const local = new LocalState(machine, createTokenReader(settings, signal), signal);
       // This only ends with its signal.
       updatePeerUrls(settings, local, { id: clusterId, peerUrls: [] }, own, signal).catch(() => {});
       await expect.poll(readUrls).toEqual([peerUrl]);

@@ -1,6 +1,6 @@
 /** Completes a member's settings as `quorate join` would: with the join URL's token, and this machine's name and address. */
 import type { JoinCommand } from "#agent/member/settings/read-join-command.ts";
-import { prepareMachine } from "#agent/start/complete-settings.ts";
+import { completeSettings } from "#agent/start/complete-settings.ts";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { UsageError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
@@ -31,7 +31,7 @@ async function applyMachineDefaults(given: InspectedSettings, join: JoinCommand)
   const ended = new AbortController();
   try {
     const context = { logger: silentLogger, signal: ended.signal, isDry: true };
-    const { command } = await prepareMachine(toLocalCommand(join, launch), context);
+    const { command } = await completeSettings(toLocalCommand(join, launch), context);
     return readNode(launch, command);
   } catch (thrown) {
     const failure = requireExpectedError(thrown);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Greeter } from "#agent/recovery/greeter.ts";
 import { EMPTY_STATE } from "#agent/rules/agent-state.ts";
-import type { LocalMachine } from "#agent/state/local-state.ts";
+import type { LocalState } from "#agent/state/local-state.ts";
 import { member } from "#test/unit/discovery/support/signed-messages.ts";
 
 test.for([
@@ -15,7 +15,7 @@ test.for([
     addresses: { add: () => undefined },
     generation: () => generation,
   };
-  const greeter = new Greeter(local as unknown as LocalMachine, AbortSignal.abort());
+  const greeter = new Greeter(local as unknown as LocalState, AbortSignal.abort());
   greeter.handleGreeting({
     from: member(9),
     serving: { clusterId: "c2", members: [member(9)] },

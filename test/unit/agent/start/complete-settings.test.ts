@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { pinToken, prepareMachine } from "#agent/start/complete-settings.ts";
+import { completeSettings, pinToken } from "#agent/start/complete-settings.ts";
 import { CertificateFiles } from "#agent/tls/certificate-files.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
@@ -28,7 +28,10 @@ async function prepare(dataDir: string, line: string, variables: Environment = {
   const given = readJoin(`--data-dir=${dataDir} ${line}`, variables);
   const ended = new AbortController();
   const context = { logger: silentLogger, signal: ended.signal, isDry: line.includes("--dry-run") };
-  const { command, issue } = await prepareMachine({ ...given, settings: pinToken(given.settings) }, context);
+  const { command, issue } = await completeSettings(
+    { ...given, settings: pinToken(given.settings) },
+    context,
+  );
   await issue().finally(() => ended.abort());
   return command.settings.member;
 }

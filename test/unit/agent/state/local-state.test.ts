@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { listBackupWarnings } from "#agent/recovery/format-plan.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
-import { LocalMachine } from "#agent/state/local-state.ts";
+import { LocalState } from "#agent/state/local-state.ts";
 import { createTokenReader } from "#agent/system/real-machine.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -14,7 +14,7 @@ test("a damaged backup is only skipped in its own location, where the next backu
   const machine = openMachine(command);
   const [newer, older] = [makeBackup(9), makeBackup(5)];
   vi.spyOn(machine.disk, "listBackups").mockResolvedValue([newer, older]);
-  const local = new LocalMachine(machine, createTokenReader(command.settings, RUNNING), RUNNING);
+  const local = new LocalState(machine, createTokenReader(command.settings, RUNNING), RUNNING);
   const target = { time: "latest", revision: 5 } as const;
   const list = async (origin?: BackupOrigin) =>
     (await local.inspect({ origin, reusesListing: false, pieces: { target } })).backups;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { LocalMachine } from "#agent/state/local-state.ts";
+import type { LocalState } from "#agent/state/local-state.ts";
 import { checkStop } from "#agent/upkeep/check-stop.ts";
 
 const AWAITED_INDEX = 500;
@@ -17,7 +17,7 @@ test.for([
     sleep: (ms: number) => (scope === signal ? Promise.resolve((waitedMs += ms)) : new Promise(() => {})),
   });
   const local = { readStatus: () => Promise.resolve({}), token: {}, machine: { clock } };
-  const { isReady } = await checkStop(local as unknown as LocalMachine, signal, (_, awaitedIndex) => {
+  const { isReady } = await checkStop(local as unknown as LocalState, signal, (_, awaitedIndex) => {
     expect(awaitedIndex).toBe(waitedMs === 0 ? undefined : AWAITED_INDEX);
     return waitedMs >= lagMs
       ? { isReady: true, reason: "" }
