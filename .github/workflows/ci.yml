@@ -43,4 +43,4 @@ jobs:
         with: { node-version: "${{ matrix.node }}", cache: npm }
       - run: npm test
       # These folders have the slow tests that depend most on the version of Node.
-      - run: npm test -- --project=slow test/unit/{lib,wire,cli/commands/serve,node/member}
+      - run: npm test -- --project=slow test/unit/{lib,net,etcd-api,discovery-api,cli/commands/serve,node/member}

@@ -255,7 +255,7 @@ type ToolCode =
   | "wrong_address"
   | "wrong_state";
 
-/** The codes of `lib` and `wire`. */
+/** The codes of the modules that all programs share. */
 type SharedCode =
   | "address_absent"
   | "authority_expired"

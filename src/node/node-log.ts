@@ -29,7 +29,7 @@ export function createEarlyLogger(): EarlyLogger {
     });
   let format = select(process.env["ETCD_LOG_FORMAT"] ?? "");
   const logger = createLogger("info", undefined, (entry) => hideSecrets(format(entry))).child({
-    caller: "etcd/config",
+    caller: "etcd-core/config",
   });
   const useFormat = (name: string): void => {
     format = select(name);

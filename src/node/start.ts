@@ -192,7 +192,7 @@ class MemberLifecycle {
   /** @throws UsageError, EnvironmentError */
   #openTokens(): AuthTokens {
     const { authToken, authTokenTtlSeconds } = this.#config.v3;
-    const logger = this.#log.logger.child({ caller: "etcd/state/auth" });
+    const logger = this.#log.logger.child({ caller: "etcd-core/state/auth" });
     return openAuthTokens(authToken, authTokenTtlSeconds, (fields, msg) => logger.warn(fields, msg));
   }
 

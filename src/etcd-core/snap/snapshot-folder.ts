@@ -54,7 +54,7 @@ export class SnapshotFolder {
   constructor(directory: string, logger: Logger, metrics: SnapshotMetrics | undefined) {
     this.#directory = directory;
     this.#metrics = metrics;
-    this.#logger = logger.child({ caller: "etcd/snap/snapshot-folder" });
+    this.#logger = logger.child({ caller: "etcd-core/snap/snapshot-folder" });
   }
 
   /**

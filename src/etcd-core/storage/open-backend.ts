@@ -165,7 +165,7 @@ async function adoptEtcdDatabase(
   index: number,
 ): Promise<SqliteBackend> {
   const { folder } = options;
-  const logger = options.logger.child({ caller: "etcd/storage/open-backend" });
+  const logger = options.logger.child({ caller: "etcd-core/storage/open-backend" });
   const path = join(folder, ETCD_DATABASE);
   if (own !== undefined && own.consistentIndex >= index) {
     const to = await moveAside(folder);
@@ -222,7 +222,7 @@ async function advanceToSnapshot(
 ): Promise<SqliteBackend> {
   if (backend.consistentIndex >= snapshotIndex) return backend;
   logger
-    .child({ caller: "etcd/storage/open-backend" })
+    .child({ caller: "etcd-core/storage/open-backend" })
     .warn(
       { "snapshot-index": snapshotIndex },
       "the snapshot has no v3 data; starting with an empty database",

@@ -95,7 +95,7 @@ export class FileWal implements Wal {
 
   constructor(options: WalOptions, tail: WalTail) {
     this.#options = options;
-    this.#logger = options.logger.child({ caller: "etcd/wal/file-wal" });
+    this.#logger = options.logger.child({ caller: "etcd-core/wal/file-wal" });
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     this.#encoder = tail.encoder;
     this.#metadata = tail.metadata;

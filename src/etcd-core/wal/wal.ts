@@ -138,7 +138,7 @@ export function readValidMarks(directory: string): SnapshotMark[] {
 /** Saves a copy of the torn segment for inspection. `SegmentFile.open` truncates the original. */
 async function repair({ logger }: WalOptions, { path, offset, size }: LogEnd): Promise<void> {
   const broken = `${path}.broken`;
-  const log = logger.child({ caller: "etcd/wal/wal" });
+  const log = logger.child({ caller: "etcd-core/wal/wal" });
   log.info({ path }, "repairing");
   await copyFile(path, broken, constants.COPYFILE_FICLONE);
   syncPath(broken);

@@ -37,7 +37,7 @@ test("src avoids the FileHandle methods that Yarn lacks: use syncDescriptor, syn
   const sources = code.filter((file) => file.startsWith("src/"));
   const calls = findMatchingLines(sources, /\.(?:sync|datasync|readv|utimes)\(/);
   // The WAL's segment file is not a FileHandle, and has a `sync` of its own.
-  const segmentSync = /^src\/etcd\/wal\/[\w-]+\.ts:.*\bthis(?:\.#file)?\.sync\(/;
+  const segmentSync = /^src\/etcd-core\/wal\/[\w-]+\.ts:.*\bthis(?:\.#file)?\.sync\(/;
   expect(calls.filter((call) => !segmentSync.test(call))).toEqual([]);
 });
 
