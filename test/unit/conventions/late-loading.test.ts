@@ -4,7 +4,7 @@ import { findMatchingLines, tracked } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
-  /^src\/(?:agent\/api\/operator-access\.ts|tools\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|(?:resize|status)\.ts))/;
+  /^src\/(?:agent\/api\/operator-access\.ts|cli\/(?:ctl|doctor)\/|cli\/commands\/(?:token\/|(?:resize|status)\.ts))/;
 
 /** These files load code or read installed files, but only before the process serves requests. */
 const AT_START = [

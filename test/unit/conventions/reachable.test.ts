@@ -6,7 +6,7 @@ const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
 /** The public API, and the files that run as a process or a worker thread, which no other file imports. */
 const entryPoints = sources.filter(
   (file) =>
-    /^src\/(?:main|index|.*\/(?:job|check)-process|tools\/up\/relay)\.ts$/.test(file) ||
+    /^src\/(?:main|index|.*\/(?:job|check)-process|local-cluster\/relay)\.ts$/.test(file) ||
     file.endsWith("-thread.ts"),
 );
 
