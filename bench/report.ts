@@ -49,7 +49,7 @@ export function formatNumber(value: number): string {
   return value.toFixed(value >= 10 ? 1 : 2);
 }
 
-export function formatVerdict(ratio: number, aim: number | undefined): string {
+function formatVerdict(ratio: number, aim: number | undefined): string {
   if (aim === undefined) return "";
   return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
 }

@@ -46,7 +46,7 @@ const prefixRange = (prefix: string) => ({
 });
 
 /** Keys ascend with `at`. */
-export function formatObjectKey(at: number, objects: number): Buffer {
+function formatObjectKey(at: number, objects: number): Buffer {
   return Buffer.from(
     `${formatNamespace(Math.floor((at * NAMESPACES) / objects))}pod-${String(at).padStart(9, "0")}`,
   );

@@ -104,7 +104,6 @@ type ServiceCode =
   | "registry_uncertain"
   | "registry_unfinished"
   | "registry_unreachable"
-  | "registry_unreadable"
   | "registry_unwritable"
   | "socket"
   | "source_in_use"

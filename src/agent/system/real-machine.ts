@@ -119,7 +119,7 @@ const URLS_MAX = 16;
  * Implements `MemberNetwork.observeProtection`, for a member without an agent.
  * @param derived The sides on which `access` trusts the derived CA.
  */
-export async function observeProtection(
+async function observeProtection(
   { peerUrls, clientUrls }: Pick<ReportedMember, "peerUrls" | "clientUrls">,
   access: ClusterAccess,
   derived: Readonly<Record<Side, boolean>>,

@@ -21,7 +21,7 @@ import type { QueryHead } from "./query.ts";
 import type { DnsAnswer } from "./reply.ts";
 
 /** Enough for the answers and records of about 3,000 clusters of three. */
-export const CACHE_BYTES_DEFAULT = 32 * 1024 * 1024;
+const CACHE_BYTES_DEFAULT = 32 * 1024 * 1024;
 
 /**
  * The memory that each thing takes in addition to its text or encoded bytes, including the cache's own bookkeeping.

@@ -183,7 +183,7 @@ export async function keepBackingUp(
 }
 
 /** Returns the time with which a backup is listed. No write in the backup is later than that. */
-export function roundUpToSecond(time: number): number {
+function roundUpToSecond(time: number): number {
   return Math.ceil(time / 1000) * 1000;
 }
 

@@ -20,7 +20,7 @@ import { Violation } from "../violation.ts";
 import { NodeDisk } from "./disk.ts";
 import type { NodeEnvironment } from "./environment.ts";
 
-export const VERSION = "3.5.16";
+const VERSION = "3.5.16";
 const OLD_VERSION = "3.4.23";
 const CLUSTER_VERSIONS: readonly string[] = ["3.5.0", "3.4.0", "3.0.0"];
 /** One unit of the world's time: a tick is a heartbeat of 100 ms. */

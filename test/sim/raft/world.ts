@@ -21,7 +21,7 @@ import { drawScenario, type Scenario } from "./scenario.ts";
 const EVENT = { send: 301, lose: 302, arrive: 303, retire: 304 } as const;
 
 /** The time limit for converging after the faults, in election timeouts. */
-export const REST_TIMEOUTS_MAX = 100;
+const REST_TIMEOUTS_MAX = 100;
 
 export class World implements Environment {
   now = 0;

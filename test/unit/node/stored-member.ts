@@ -42,7 +42,7 @@ const TERM = 2;
 const ignore = (): void => {};
 
 /** Opens a data directory as `quorate node` does, and applies the log. */
-export async function openMember(dataDir: string, ...flags: string[]): Promise<MemberData> {
+async function openMember(dataDir: string, ...flags: string[]): Promise<MemberData> {
   const config = buildNodeConfig(`--data-dir=${dataDir}`, "--unsafe-no-fsync", ...flags);
   hasMemberData(config);
   const data = await openData({
@@ -78,7 +78,7 @@ export async function openMember(dataDir: string, ...flags: string[]): Promise<M
   return data;
 }
 
-export async function closeMember(data: MemberData): Promise<void> {
+async function closeMember(data: MemberData): Promise<void> {
   await data.wal.close();
   await data.close();
 }

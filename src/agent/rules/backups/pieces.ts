@@ -191,6 +191,6 @@ export function selectExpiredChains<Chain extends ChainId>(
   });
 }
 
-export function isSameChain(a: ChainId, b: ChainId): boolean {
+function isSameChain(a: ChainId, b: ChainId): boolean {
   return a.clusterId === b.clusterId && a.time === b.time;
 }

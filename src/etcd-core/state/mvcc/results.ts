@@ -3,7 +3,7 @@ import type { OpResult, PutResult, RangeResult, TxnResult } from "#etcd-api/prot
 import type { ResponseHeader } from "#etcd-api/proto/gen/rpc_pb.ts";
 
 /** Returns a header with only the revision. The API adds the member's IDs and term. */
-export function createHeader(revision: number): ResponseHeader {
+function createHeader(revision: number): ResponseHeader {
   const $typeName = "etcdserverpb.ResponseHeader";
   return { $typeName, clusterId: 0n, memberId: 0n, revision: BigInt(revision), raftTerm: 0n };
 }

@@ -27,7 +27,7 @@ export interface QueryShape {
 }
 
 /** Encodes a name such as `a.b`. The only escape that it supports is `\DDD`. */
-export function encodeWireName(name: string): Buffer {
+function encodeWireName(name: string): Buffer {
   const labels = name === "" || name === "." ? [] : name.replace(/\.$/, "").split(".");
   const parts = labels.map((label) => {
     const text = label.replaceAll(/\\(\d{3})/g, (_match, code: string) => String.fromCharCode(Number(code)));

@@ -16,8 +16,8 @@ import { copyBackend, openV3 } from "#test/support/v3-state.ts";
 import { SILENT } from "#test/unit/raft/support/silent-logger.ts";
 
 /** The length of a tick, in milliseconds. */
-export const TICK_MS = 100;
-export const ELECTION_TICKS = 10;
+const TICK_MS = 100;
+const ELECTION_TICKS = 10;
 
 export const NO_REQUEST: Omit<Request, "id"> = { ...EMPTY_REQUEST, method: "PUT", path: "" };
 
@@ -32,7 +32,7 @@ export const EMPTY: StoredState = {
 };
 
 /** Returns the stored state of a founding member. */
-export function createFoundingState(members: readonly Member[]): StoredState {
+function createFoundingState(members: readonly Member[]): StoredState {
   const entries = buildFoundingEntries(members);
   return { ...EMPTY, entries, hardState: { term: 1, vote: 0n, commit: entries.length } };
 }

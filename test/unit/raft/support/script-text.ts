@@ -29,7 +29,7 @@ export function describeHardState(state: HardState): string {
 }
 
 /** `Index:11 Term:1 ConfState:Voters:[1 2 3] …`. */
-export function describeSnapshot({ index, term, confState }: Snapshot): string {
+function describeSnapshot({ index, term, confState }: Snapshot): string {
   return `Index:${index} Term:${term} ConfState:${describeConfState(confState)}`;
 }
 

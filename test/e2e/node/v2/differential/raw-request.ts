@@ -45,7 +45,7 @@ function listPlaceholders({
 }
 
 /** Replaces placeholders with a server's values. */
-export function fillPlaceholders(text: string, identity: Identity): string {
+function fillPlaceholders(text: string, identity: Identity): string {
   return listPlaceholders(identity).reduce(
     (filled, [placeholder, name]) => filled.replaceAll(placeholder, name),
     text,

@@ -6,7 +6,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { FakeDiscovery } from "#test/unit/discovery/support/fake-discovery.ts";
 import { decode, TcpClient, UdpClient } from "./ask.ts";
 
-export const TOKEN = "0123456789abcdef0123456789abcdef";
+const TOKEN = "0123456789abcdef0123456789abcdef";
 
 export function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions> = {}): DnsOptions {
   return {

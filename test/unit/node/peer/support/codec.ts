@@ -8,7 +8,7 @@ import { type Entry, type Message, MessageType, raftMessage } from "#raft/messag
 const anyId = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
 const anyIndex = fc.oneof(fc.nat(1_000), fc.maxSafeNat());
 
-export const anyEntry: fc.Arbitrary<Entry> = fc.record({
+const anyEntry: fc.Arbitrary<Entry> = fc.record({
   type: fc.constantFrom(0, 1, 2),
   term: anyIndex,
   index: anyIndex,

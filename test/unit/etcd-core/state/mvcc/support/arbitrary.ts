@@ -16,7 +16,7 @@ import {
 import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { unknownEnum } from "./requests.ts";
 
-export const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];
+const KEYS: readonly string[] = ["\0", "a", "a\0", "ab", "b", "c", "\xff", "\xff\xff"];
 /** The last of these leases is never granted. */
 export const LEASES: readonly bigint[] = [1n, -2n, 7n];
 

@@ -45,7 +45,7 @@ export function request(fields: Partial<Request>): Request {
 }
 
 /** Creates the store as a new single-member cluster has it when it serves its first client, at index 3. */
-export function createFreshStore(): TreeStore {
+function createFreshStore(): TreeStore {
   const store = new TreeStore();
   const cluster = new RaftCluster(1n, store);
   const member = {
