@@ -1,5 +1,5 @@
 /**
- * AXFR and IXFR: who may request a transfer, and what it contains (RFC 5936, RFC 1995). incremental-transfer.test.ts
+ * AXFR and IXFR: who may request a transfer, and what it contains (RFC 5936, RFC 1995). incremental-transfer.slow.test.ts
  * has the tests that need a real registry.
  */
 import dnsPacket, { type Answer } from "dns-packet";

@@ -1,4 +1,4 @@
-/** Forwarding of lease requests. v3-port.test.ts tests leases with whole members. */
+/** Forwarding of lease requests. v3-operations.slow.test.ts tests leases with whole members. */
 import { createServer } from "node:http";
 import { expect, test } from "vitest";
 import { LeaseService, type LeaseServiceOptions } from "#node/member/lease-service.ts";

@@ -1,4 +1,4 @@
-/** The v3 part of a data directory, on real files; how members use it is in `v3-port.test.ts`. */
+/** The v3 part of a data directory, on real files; how members use it is in `v3-operations.slow.test.ts`. */
 
 import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
