@@ -1,4 +1,4 @@
-/** Installs, runs and removes the .deb and the archive. CI runs this session, so it has its own file. */
+/** Installs, runs and removes the .deb and the archive. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

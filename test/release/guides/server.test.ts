@@ -6,5 +6,8 @@ import { findSessions } from "#test/support/lab/typed.ts";
 import { INSTALL_PAGE, typeOnServer } from "./type-on-server.ts";
 
 const sessions = findSessions("server").filter(({ name }) => !name.startsWith(INSTALL_PAGE));
-const text = readFileSync(join(import.meta.dirname, "member-unit.md"), "utf8");
-typeOnServer([...sessions, { name: "member-unit.md", text }], servers);
+const scripts = ["member-unit.md", "upgrade-dns-cluster.md"].map((name) => ({
+  name,
+  text: readFileSync(join(import.meta.dirname, name), "utf8"),
+}));
+typeOnServer([...sessions, ...scripts], servers);

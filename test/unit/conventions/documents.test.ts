@@ -89,7 +89,7 @@ test("every command in the documents is run by a test, or its block says why not
 test("every module of src has a README", () => {
   const folders = new Set(
     tracked
-      .filter((file) => /^src\/\w+\/.*\.ts$/.test(file))
+      .filter((file) => /^src\/[\w-]+\/.*\.ts$/.test(file))
       .map((file) => file.split("/").slice(0, 2).join("/")),
   );
   expect([...folders].filter((folder) => !tracked.includes(`${folder}/README.md`))).toEqual([]);
