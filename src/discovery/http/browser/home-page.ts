@@ -207,12 +207,14 @@ function renderAboutSection(options: ServeOptions): Markup {
       : `expires ${formatExactDuration(reportTtlMs)} after its cluster\u2019s last report`;
   return html`<section aria-labelledby="about">
 <h2 id="about">About this service</h2>
+<p>An ordinary token lasts for ${lifetime}, and your cluster&rsquo;s keys and values never reach this service.${contact === undefined ? "" : html` Its operator is <a href="mailto:${contact}">${contact}</a>.`}</p>
+<details>
+<summary>What is stored, and for how long</summary>
 <dl class="about">
-${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${contact}">${contact}</a></dd>`}
 <dt>Lifetime</dt>
 <dd>A token expires ${lifetime} after its creation. A signed token ${signed}. A token with a member list${dnsAllowedDomains.length > 0 ? " or its own domain" : ""} is kept until somebody deletes it.</dd>
 <dt>Stored</dt>
-<dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them. Your cluster&rsquo;s keys and values never reach this service.</dd>
+<dd>Each token with its settings, its members&rsquo; names and URLs, its last rejected registrations and a signed token&rsquo;s last report. The time and IP address of each of these requests are stored with them.</dd>
 <dt>Visible to</dt>
 <dd>The operator, and anybody who has the discovery URL.${listenDns.length > 0 ? " Anybody who knows a token\u2019s DNS name can look up its members\u2019 addresses." : ""}</dd>
 <dt>After expiry</dt>
@@ -220,5 +222,6 @@ ${contact === undefined ? "" : html`<dt>Operator</dt><dd><a href="mailto:${conta
 <dt>Logs</dt>
 <dd>The log has IP addresses, labels, members&rsquo; names and URLs, and a hash of each token. The operator decides how long logs and backups are kept.</dd>
 </dl>
+</details>
 </section>`;
 }
