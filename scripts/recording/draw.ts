@@ -23,7 +23,7 @@ export interface Recording {
 }
 
 /** The browser's viewport in CSS pixels. It is just wide enough to show each member on one line. */
-export const PAGE = { width: 700, height: 570 };
+export const PAGE = { width: 700, height: 660 };
 
 const TERMINAL_WIDTH = 400;
 const BROWSER_WIDTH = 480;
@@ -84,7 +84,7 @@ export function drawRecording({ title, url, frames }: Recording): string {
 <style>${STYLE}
 ${animations.join("\n")}
 </style>
-${drawWindow(0, TERMINAL_WIDTH, "The same command on every machine")}
+${drawWindow(0, TERMINAL_WIDTH, "The same URL on every machine")}
 ${drawWindow(left, BROWSER_WIDTH, url)}
 ${groups.join("\n")}
 </svg>

@@ -1,6 +1,6 @@
 /**
- * `node scripts/recording/main.ts` records the README's picture, docs/images/token.svg. Four real etcds start with one token, in a
- * network namespace, while Chromium shows the token's page. `node scripts/recording/main.ts FILE` writes elsewhere.
+ * `node scripts/recording/main.ts` records the README's picture, docs/images/token.svg. Three real etcds and a node start with one
+ * token, in a network namespace, while Chromium shows the token's page. `node scripts/recording/main.ts FILE` writes elsewhere.
  */
 import { writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -17,15 +17,20 @@ import { type ColorScheme, drawRecording, type Frame, PAGE, type Recording } fro
 const ROOT = resolve(import.meta.dirname, "../..");
 const SERVICE = { host: "discovery.example", address: "10.0.1.5" };
 const CREATE = `curl ${SERVICE.host}/new?size=3`;
-const START = "etcd --discovery $URL";
 
 /** For each machine, the message of etcd's log that the picture shows, and the text that the page must show by then. */
 const MACHINES = [
   { name: "infra1", address: "10.0.1.11", logs: /waiting for more/, shows: "1 of 3 members" },
   { name: "infra2", address: "10.0.1.12", logs: /waiting for more/, shows: "2 of 3 members" },
   { name: "infra3", address: "10.0.1.13", logs: /ready to serve client requests/, shows: "3 of 3 members" },
-  // This etcd reads that the cluster is full, and so never registers.
-  { name: "infra4", address: "10.0.1.14", logs: /falling back to proxy/, shows: "3 of 3 members" },
+  // etcd's own proxy would not register, so the page could not list it.
+  {
+    name: "infra4",
+    address: "10.0.1.14",
+    program: "quorate node",
+    logs: /falling back to proxy/,
+    shows: "infra4",
+  },
 ];
 
 async function record(lab: Lab): Promise<Recording> {
@@ -46,21 +51,26 @@ async function record(lab: Lab): Promise<Recording> {
   const frames: Frame[] = [
     { lines: [{ machine: "laptop", text: CREATE }, { text: url }], page: await takeScreenshots(page) },
   ];
-  for (const { name, address, logs, shows } of MACHINES) {
+  for (const { name, address, program = "etcd", logs, shows } of MACHINES) {
+    const command = `${program} --discovery $URL`;
     const env = {
-      PATH: `${dirname(etcd)}:${process.env["PATH"]}`,
+      PATH: `${join(ROOT, "bin")}:${dirname(process.execPath)}:${dirname(etcd)}:${process.env["PATH"]}`,
       URL: url,
       ...describeMachine(lab, name, address),
     };
-    const member = lab.start(name, "sh", ["-c", `exec ${START}`], { place, env });
+    const member = lab.start(name, "sh", ["-c", `exec ${command}`], { place, env });
     const [, message = ""] = await member.waitForOutput(new RegExp(`"msg":"([^"]*${logs.source}[^"]*)"`));
     await page.getByText(shows).first().waitFor();
     frames.push({
-      lines: [{ machine: name, text: START }, { text: message }],
+      lines: [{ machine: name, text: command }, { text: message }],
       page: await takeScreenshots(page),
     });
   }
-  return { title: "Three etcd members register with one token, and a fourth becomes a proxy", url, frames };
+  return {
+    title: "Three etcd members register with one token, and a quorate node becomes a proxy",
+    url,
+    frames,
+  };
 }
 
 /** Returns the settings that belong to one machine, which would be in a file such as /etc/default/etcd there. */

@@ -6,7 +6,7 @@ import { typeDocument } from "#test/support/lab/typist.ts";
 
 const README = readFileSync(join(import.meta.dirname, "../../../README.md"), "utf8");
 
-/** The README leaves these steps out. The new machine waits for 30 seconds here, instead of five minutes. */
+/** The README promises this replacement without showing it. The new machine waits for 30 seconds here, instead of five minutes. */
 const DESTROY = `$ quorate serve 2> serve.log &
 $ curl -s http://127.0.0.1:8087/health   # repeat until ready
 OK
@@ -17,6 +17,17 @@ $ boot 1; boot 2; boot 3
 $ quorate status > /dev/null && ls backups/*.backup   # repeat until ready
 backups/cluster-…
 $ { kill -9 $!; wait $!; } 2> /dev/null; rm -r infra3.etcd; boot 4
+$ quorate status   # repeat until ready
+…
+error: infra3 is unreachable (agent: connection refused; peer port: connection refused)
+  fix: check the machine and the network, and start \`quorate join\` there; otherwise infra4 replaces it in …
+…
+$ quorate status   # repeat until ready
+NAME    ADDRESS         ROLE      HEALTH   VERSION  DB SIZE  LAG
+infra1  10.0.1.11:2384  … healthy …
+infra2  10.0.1.12:2384  … healthy …
+infra4  10.0.1.14:2384  … healthy …
+…
 `;
 
 const MISTAKE = `$ quorate backup now
@@ -31,20 +42,11 @@ $ quorate backup list 2> /dev/null | grep -c " $LAST "   # repeat until ready
 $ quorate() { command quorate "$@" <<< yes; }
 `;
 
-/** Replaces what differs between runs, and waits for each state. */
-function generalize(block: string): string {
-  return block
-    .replaceAll(/^\$ quorate status.*/gm, "$ quorate status   # repeat until ready")
-    .replace(/(?<=replaces it in )\d+s/, "…")
-    .replaceAll(/(?<=:2384  )\w+ +(healthy) .*/g, "… $1 …")
-    .replace(/(?<=--time )\S+/, "$BEFORE");
-}
-
 test("a destroyed machine is replaced and a mistake is undone, with the output that the README shows", async (context) => {
   const blocks = Array.from(README.matchAll(/^```console .*\n([^]*?)^```/gm), ([, text = ""]) =>
-    generalize(text),
+    text.replace(/(?<=--time )\S+/, "$BEFORE"),
   );
-  expect(blocks).toHaveLength(2);
-  const session = [DESTROY, blocks[0], MISTAKE, blocks[1]].join("");
+  expect(blocks).toHaveLength(1);
+  const session = [DESTROY, MISTAKE, ...blocks].join("");
   expect(await typeDocument(context, `\`\`\`console\n${session}\`\`\`\n`)).toBeUndefined();
 });

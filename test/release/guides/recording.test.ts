@@ -20,6 +20,6 @@ test("a new recording has the same commands and output as the README's picture",
   const file = join(lab.dir, "token.svg");
   const args = [join(ROOT, "scripts/recording/main.ts"), file];
   await lab.ok(process.execPath, args, { patienceMs: LONG_WAIT_TIMEOUT_MS });
-  expect(readText(file).join("\n")).toMatch(/^infra4\$ etcd --discovery \$URL\n[^]*proxy$/m);
+  expect(readText(file).join("\n")).toMatch(/^infra4\$ quorate node --discovery \$URL\n[^]*proxy$/m);
   expect(readText(file)).toEqual(readText(join(ROOT, "docs/images/token.svg")));
 });
