@@ -23,7 +23,7 @@ export interface Recording {
 }
 
 /** The browser's viewport in CSS pixels. It is just wide enough to show each member on one line. */
-export const PAGE = { width: 700, height: 660 };
+export const PAGE = { width: 700, height: 682 };
 
 const TERMINAL_WIDTH = 400;
 const BROWSER_WIDTH = 480;

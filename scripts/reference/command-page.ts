@@ -1,19 +1,57 @@
 /** Builds the reference page of a command that uses quorate's own flag syntax, as a list of Markdown blocks. */
 import { formatCommandLists, type Manual } from "#cli/support/manual.ts";
-import { listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
-import { codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";
+import { AGENT_FLAGS } from "#cli/support/open-agents.ts";
+import { SERVICE_FLAGS } from "#cli/support/service-flags.ts";
+import { type FlagTable, listFlagVariables, mergeFlagGroups } from "#lib/flags/flags.ts";
+import { code, codeBlock, flagTable, prose, toSentence, unindent } from "./markdown.ts";
+
+/** Many commands take these flags, so one page describes them, and the commands' pages only name them. */
+const COMMON_FLAGS: FlagTable = {
+  ...mergeFlagGroups(AGENT_FLAGS),
+  ...mergeFlagGroups(SERVICE_FLAGS),
+};
+
+export function buildCommonFlagsPage(): string[] {
+  return [
+    "# Common flags",
+    "These flags tell a command how to reach a cluster or a discovery service. Each command's page lists the ones that it takes. You only need the `--peer-` flags if the members have their own peer CA.",
+    flagTable(COMMON_FLAGS),
+    "You can also set these and a command's other flags with environment variables, such as `QUORATE_SECRET_FILE` for `--secret-file`. The flag takes precedence. Some flags that come from etcd or etcdctl use those programs' variables, such as `ETCD_NAME` or `ETCDCTL_ENDPOINTS`.",
+  ];
+}
 
 export async function buildCommandPage(command: Manual): Promise<string[]> {
   const subcommands = await Promise.all(Object.values(command.subcommands ?? {}).map(({ load }) => load()));
+  const commands = [command, ...subcommands];
+  const isRepeated = command.examples.every((line) =>
+    subcommands.some((each) => each.examples.includes(line)),
+  );
   return [
-    ...buildHelpBlocks(command, "#"),
-    ...buildVariablesBlock([command, ...subcommands]),
-    ...Object.entries(command.flags).flatMap(([title, group]) => [`## ${title}`, flagTable(group)]),
+    ...buildHelpBlocks({ ...command, examples: isRepeated ? [] : command.examples }, "#"),
+    // A page that links to the common flags leaves the variables to that page.
+    ...(commands.some((each) => listCommonFlags(each).length > 0) ? [] : buildVariablesBlock(commands)),
+    ...listCommonFlags(command),
+    ...Object.entries(command.flags).flatMap(([title, group]) =>
+      describeOwnFlags(group).map((block) => `## ${title}\n\n${block}`),
+    ),
     ...subcommands.flatMap((each) => [
       ...buildHelpBlocks(each, "##"),
-      flagTable(mergeFlagGroups(each.flags)),
+      ...describeOwnFlags(mergeFlagGroups(each.flags)),
+      ...listCommonFlags(each),
     ]),
   ];
+}
+
+function describeOwnFlags(flags: FlagTable): string[] {
+  const own = Object.entries(flags).filter(([name, flag]) => COMMON_FLAGS[name] !== flag);
+  return own.length === 0 ? [] : [flagTable(Object.fromEntries(own))];
+}
+
+function listCommonFlags({ flags }: Manual): string[] {
+  const names = Object.entries(mergeFlagGroups(flags))
+    .filter(([name, flag]) => COMMON_FLAGS[name] === flag)
+    .map(([name]) => code(`--${name}`));
+  return names.length === 0 ? [] : [`[Common flags](common-flags.md): ${names.join(", ")}`];
 }
 
 /**
@@ -30,8 +68,7 @@ export function buildHelpBlocks(command: Manual, heading: string): string[] {
       /^(?:Usage:| )/.test(text) ? codeBlock(unindent(text.replace("Usage:", ""))) : prose(text),
     ),
     ...formatCommandLists(command).flatMap(([title, text]) => [`${title}:`, codeBlock(unindent(text))]),
-    "Examples:",
-    codeBlock(command.examples.join("\n")),
+    ...(command.examples.length === 0 ? [] : ["Examples:", codeBlock(command.examples.join("\n"))]),
   ];
 }
 

@@ -29,11 +29,18 @@ export function buildNodePage(): string[] {
   );
   const groups = Object.entries(buildNodeHelpGroups()).flatMap(([title, flags]) => {
     const obsolete = Object.keys(flags).filter((name) => isObsolete.get(name));
-    const described = Object.entries(flags).filter(([name]) => !isObsolete.get(name));
+    const described = Object.entries(flags).filter(
+      ([name, { help }]) => !isObsolete.get(name) && !isFormerName(name, help),
+    );
     const list =
       obsolete.length === 0
         ? []
         : [`etcd also ignores these:\n\n${obsolete.map((name) => code(`--${name}`)).join(", ")}`];
+    const former = Object.entries(flags).filter(([name, { help }]) => isFormerName(name, help));
+    if (former.length > 0)
+      list.push(
+        `These mean the same as without \`experimental-\`: ${former.map(([name]) => code(`--${name}`)).join(", ")}`,
+      );
     return [`## ${title}`, flagTable(Object.fromEntries(described)), ...list];
   });
   const keys = Object.keys(NODE_FLAGS)
@@ -57,4 +64,8 @@ export function buildNodePage(): string[] {
     prose(FILE),
     table(["Flag", "Key"], keys),
   ];
+}
+
+function isFormerName(name: string, help: string): boolean {
+  return help.startsWith(`former name of --${name.replace("experimental-", "")}`);
 }

@@ -78,7 +78,7 @@ export interface MemberChange {
   readonly steps: readonly string[];
 }
 
-/** `quorate docs reference/http-objects` describes each field. */
+/** `/openapi.json` describes each field. */
 export interface TokenStatus {
   readonly kind?: "open" | "dns" | "signed" | undefined;
   readonly state: "waiting" | "complete";
