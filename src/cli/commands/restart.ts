@@ -24,8 +24,8 @@ serving. If a machine does not come back, the command stops there, and prints th
 You can interrupt the command and run it again, and you can run it on several machines at once.
 
 Under the packaged systemd unit, the agent exits and reads its settings again. Any other agent only
-restarts its member, unless it runs with --exit-to-restart. On Kubernetes, use
-\`kubectl rollout restart\` instead.
+restarts its member, unless it runs with --exit-to-restart. With the Helm chart, use
+\`helm upgrade\` instead.
 
 Exit codes: 0 every machine is back, 1 the restart was rejected or has stopped, or a machine still
 accepts a revoked certificate, 2 bad usage.
