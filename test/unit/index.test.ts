@@ -31,7 +31,10 @@ test("the API's reference names every method, option and result field", () => {
 });
 
 test("each error code in the API's reference is thrown with the class that it names", () => {
-  const sources = globSync("src/{discovery-api/client,etcd-api/client,local-cluster,net/client,lib}/**/*.ts", { cwd: ROOT })
+  const sources = globSync(
+    "src/{discovery-api/client,etcd-api/client,local-cluster,net/client,lib}/**/*.ts",
+    { cwd: ROOT },
+  )
     .map(read)
     .join("");
   const rows = [...REFERENCE.matchAll(/^\| `(\w+Error)` +\|(.+?)\|/gm)].flatMap(([, kind, codes = ""]) =>
