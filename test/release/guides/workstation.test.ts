@@ -17,6 +17,10 @@ for (const { name, text } of findSessions("workstation")) {
       npm_config_prefix: lab.dir,
       npm_config_prefer_offline: "true",
       npm_config_audit: "false",
+      // A release is tested on its tag, and Git would explain the detached HEAD.
+      GIT_CONFIG_COUNT: "1",
+      GIT_CONFIG_KEY_0: "advice.detachedHead",
+      GIT_CONFIG_VALUE_0: "false",
       PACKAGE_COMPRESSION: "0",
       // npm needs its registry, so `npm start` shares this machine's ports.
       QUORATE_LISTEN_HTTP: "http://127.0.0.1:0",

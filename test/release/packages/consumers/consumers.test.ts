@@ -63,7 +63,9 @@ test("a member restarts", async () => {
 const SCRIPT = `import { startCluster } from "quorate";
 const { endpoints } = await startCluster();
 const body = JSON.stringify({ name: "alice", password: "secret" });
-console.log("status", (await fetch(endpoints[0] + "/v3/auth/user/add", { method: "POST", body })).status, endpoints[0]);`;
+const response = await fetch(endpoints[0] + "/v3/auth/user/add", { method: "POST", body });
+console.log("status", response.status, endpoints[0]);
+if (!response.ok) console.log(await response.text());`;
 
 const npm = findProgram("npm");
 const shared = new Lab();
