@@ -1,7 +1,7 @@
-/** Follows the README's section on the agent with four agents and real etcd, so that the output that it shows stays true. */
+/** Follows the README's sections after the quick start, which need a network of their own. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, type TestContext, test } from "vitest";
 import { typeDocument } from "#test/support/lab/typist.ts";
 
 const README = readFileSync(join(import.meta.dirname, "../../../README.md"), "utf8");
@@ -39,14 +39,43 @@ $ quorate ctl del --prefix /app/
 $ LAST=$(quorate ctl get none -w fields | awk '/"Revision"/ { print $3 }')
 $ quorate backup list 2> /dev/null | grep -c " $LAST "   # repeat until ready
 1
-$ quorate() { command quorate "$@" <<< yes; }
+$ bin/quorate() { quorate "$@" <<< yes; }
 `;
 
+const RESTORE = findInReadme(/^```console .*\n([^]*?)^```/gm).replace(/(?<=--time )\S+/, "$BEFORE");
+
+/** Returns the first group of the pattern's only match. */
+function findInReadme(pattern: RegExp): string {
+  const [match, ...others] = README.matchAll(pattern);
+  if (match?.[1] === undefined || others.length > 0) throw new Error(`the README must match ${pattern} once`);
+  return match[1];
+}
+
+function typeSession(context: TestContext, session: string): ReturnType<typeof typeDocument> {
+  return typeDocument(context, `\`\`\`console\n${session}\`\`\`\n`);
+}
+
 test("a destroyed machine is replaced and a mistake is undone, with the output that the README shows", async (context) => {
-  const blocks = Array.from(README.matchAll(/^```console .*\n([^]*?)^```/gm), ([, text = ""]) =>
-    text.replace(/(?<=--time )\S+/, "$BEFORE"),
-  );
-  expect(blocks).toHaveLength(1);
-  const session = [DESTROY, MISTAKE, ...blocks].join("");
-  expect(await typeDocument(context, `\`\`\`console\n${session}\`\`\`\n`)).toBeUndefined();
+  expect(await typeSession(context, DESTROY + MISTAKE + RESTORE)).toBeUndefined();
+});
+
+test("the mistake can also be undone in the cluster that the README suggests for a laptop", async (context) => {
+  const start = `$ quorate up ${findInReadme(/`npm run up -- (.*?)`/g)} &> up.log &
+$ grep -c 'Press Ctrl-C' up.log   # repeat until ready
+1
+$ ${findInReadme(/`(\. \S+)`/g)}
+`;
+  expect(await typeSession(context, start + MISTAKE + RESTORE)).toBeUndefined();
+});
+
+test("the service for a LAN hands out its address in URLs and in DNS", async (context) => {
+  const session = `$ quorate serve ${findInReadme(/^npm start -- (.*)/gm)} 2> serve.log &
+$ curl -s http://10.0.1.10:8087/health   # repeat until ready
+OK
+$ curl -sS --interface 10.0.1.11 'http://10.0.1.10:8087/new?size=3'
+http://10.0.1.10:8087/…
+$ ask() { dig +short -b 10.0.1.11 -p 8053 @10.0.1.10 "$@"; }; ask $(ask NS discovery.internal)
+10.0.1.10
+`;
+  expect(await typeSession(context, session)).toBeUndefined();
 });
