@@ -115,7 +115,7 @@ function listSteps(
           `if it shows an IP address, ${adviseUpdate(member.peerUrls.join())}`,
         WAIT_FOR_TTL,
         `start ${name} at its new address, with its data`,
-        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with --initial-cluster-state existing, and promote it`,
+        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it`,
       ];
     case "removed":
       return [

@@ -203,7 +203,7 @@ function* assessClusters(responding: readonly RespondingEndpoint[]): Generator<F
   yield error(
     "clusters_differ",
     `${first.url} and ${other.url} are members of different clusters`,
-    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside and run `etcdctl member add`" +
+    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside, run `etcdctl member add` unless the cluster lists it already, and start it with --initial-cluster-state existing" +
       (responding.some(({ status }) => isVersionAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
   );
 }

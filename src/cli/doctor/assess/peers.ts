@@ -156,7 +156,7 @@ function assessClusters(responding: readonly RespondingPeer[], { identity }: Pee
       error(
         "clusters_differ",
         `${formatPeer(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${formatPeer(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
-        "check the peer URLs, and which cluster has your data; to move a member, stop it, move its data directory aside and run `etcdctl member add`",
+        "check the peer URLs, and which cluster has your data; to move a member, stop it, move its data directory aside, run `etcdctl member add` unless the cluster lists it already, and start it with --initial-cluster-state existing",
       ),
     ];
   }

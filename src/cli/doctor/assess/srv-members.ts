@@ -16,9 +16,13 @@ export interface SrvMember {
   readonly listedUrl?: string | undefined;
 }
 
-const FIX =
-  "finish the change that is under way, which for a moved member means `etcdctl member update ID --peer-urls NEW_URL`, or correct the records: for a DNS token, with `quorate token set-member` and `quorate token remove-member` " +
-  "(see `quorate docs discovery/dns-members`); after an edit, resolvers keep the old records until their TTL has passed";
+const ADVICE = {
+  staleRecord:
+    "if that member was removed, delete its record, for a DNS token with `quorate token remove-member URL NAME`; if it is new, run `etcdctl member add`",
+  missingRecord:
+    "add that member's record, for a DNS token with `quorate token set-member URL NAME=PEER_URL`; if it is gone for good, run `etcdctl member remove ID`",
+  both: "if a member has moved, run `etcdctl member update ID --peer-urls NEW_URL`; otherwise correct the records, for a DNS token with `quorate token set-member` and `quorate token remove-member`",
+};
 
 /** Like etcd, this treats two URLs as equal if they resolve to the same address. */
 export async function assessSrvMembers(
@@ -45,11 +49,14 @@ export async function assessSrvMembers(
     ),
   ];
   if (differences.length === 0) return [];
+  let advice = ADVICE.both;
+  if (missing.length === 0) advice = ADVICE.staleRecord;
+  if (stale.length === 0) advice = ADVICE.missingRecord;
   return [
     warning(
       "srv_outdated",
       `the SRV records differ from the cluster, so no member can join with --discovery-srv: ${differences.join("; ")}`,
-      FIX,
+      `${advice} (see \`quorate docs discovery/dns-members\`); after an edit, resolvers keep the old records until their TTL has passed`,
     ),
   ];
 }
