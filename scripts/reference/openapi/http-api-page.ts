@@ -22,7 +22,7 @@ export function buildHttpApiPage(): string[] {
     "## Response headers",
     table(["Header", "Description"], [...new Map(headers.map((cells) => [cells.join(), cells])).values()]),
     "## Errors",
-    "Errors on a token's paths have etcd's JSON format, with the explanation in `cause`. Errors on other paths are plain text, and use the same statuses. Every 429 response, and most 503 responses, have a `Retry-After` header.",
+    "Errors on a token's paths and on unknown paths have etcd's JSON format, with the explanation in `cause`. Errors on `/TOKEN/members/NAME` and on all other paths are plain text, and use the same statuses. Every 429 response, and most 503 responses, have a `Retry-After` header.",
     table(
       ["Status", "`errorCode`", "Cause"],
       Object.entries(CAUSES).map(([name, cause]) => {

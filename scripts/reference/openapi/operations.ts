@@ -348,7 +348,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       "Check that registrations can be stored",
       { [PLAIN]: text("`OK`") },
       {
-        resultHeaders: { "X-Quorate-Warning": text("the reason why new tokens are rejected") },
+        resultHeaders: { "X-Quorate-Warning": text("on `/health`, the reason why new tokens are rejected") },
         errors: ["unavailable"],
       },
     ),
