@@ -52,6 +52,7 @@ cluster:
 # The values below apply to both modes.
 
 # Any other setting of `quorate serve`, `quorate join` or etcd, such as ETCD_QUOTA_BACKEND_BYTES: 8589934592.
+# These appear in the manifests, so put credentials in cluster.backup.existingSecret or extraEnvFrom instead.
 env: {}
 extraEnvFrom: []
 extraVolumes: []

@@ -67,7 +67,7 @@ async function findObstacle() {
 
 function reject(reason) {
   console.log(`The upgrade is unsafe, so nothing has changed: ${reason}.`);
-  console.log("See `quorate docs cluster/helm change-a-setting`.");
+  console.log("If this upgrade is meant to repair a pod, see `quorate docs cluster/helm change-a-setting`.");
   process.exit(1);
 }
 
@@ -77,7 +77,11 @@ if (ofOtherMode.length > 0)
   reject(`the mode of ${NAME} is not ${MODE}; check the release's name and your values`);
 
 const deadline = Date.now() + PATIENCE_MS;
+let reported;
 for (let obstacle = await findObstacle(); obstacle !== undefined; obstacle = await findObstacle()) {
   if (Date.now() >= deadline) reject(obstacle);
+  // Helm's own timeout may come first, and the log must not be empty then.
+  if (obstacle !== reported) console.log(`Waiting: ${obstacle}.`);
+  reported = obstacle;
   await sleep(2000);
 }
