@@ -133,6 +133,7 @@ class Lockstep {
       case "ask":
       case "logIn": {
         const rpc = step.type === "ask" ? step.ask.rpc : "authenticate";
+        if (rpc === "compact") await this.#waitForStoredHash();
         const [left, right] = await (rpc === "hashKV" ? this.#fetchHashes(step) : this.#sendToBoth(step));
         if (rpc === "hashKV" && this.#isForgotten(left)) return getResponseRevision(left);
         this.#compare(describe(step), toComparable(left, rpc), toComparable(right, rpc));
@@ -183,6 +184,22 @@ class Lockstep {
       const [left, right] = await this.#sendToBoth(step);
       const isSameSpan = getCompactRevision(left) === getCompactRevision(right);
       if (isSameSpan || this.#isForgotten(left) || tries === HASH_TRIES) return [left, right];
+      await pause(HASH_PAUSE_MS);
+    }
+  }
+
+  /**
+   * Waits until the subject has stored the last compaction's hash. On a busy machine, it would otherwise skip the next
+   * one, as docs/internals/differences.md says.
+   */
+  async #waitForStoredHash(): Promise<void> {
+    const revision = this.#compactRevision;
+    if (revision <= Math.max(0, this.#restartedAt)) return;
+    const [, subject] = this.#pair.servers;
+    for (let tries = 0; tries < HASH_TRIES; tries++) {
+      const reply = await subject.call(buildCall("hashKV", { revision: BigInt(revision) }, "root"));
+      // A stored hash names the compaction before its own.
+      if (getCompactRevision(reply) !== revision) return;
       await pause(HASH_PAUSE_MS);
     }
   }
