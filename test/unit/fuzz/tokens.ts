@@ -30,7 +30,7 @@ import {
   type RangeRequest_SortTarget,
   RangeRequestSchema,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
@@ -174,10 +174,14 @@ async function operate(
   const value = drawMemberValue(random, peerUrl);
   const size = String(random.below(4));
   // A canceled call makes the service record that its response was lost.
+  const isCanceled = random.chance(200);
   const call = {
     remoteAddress: `192.0.2.${random.below(2)}:1`,
     lane: ownLane,
-    isCanceled: random.chance(200),
+    isCanceled,
+    onCancel(listener: (reason: RpcError) => void): void {
+      if (isCanceled) listener(RPC_ERRORS.canceled);
+    },
     metadata: (_key: string): string | undefined => undefined,
   } as ServerCall;
   const incoming = { socket: { remoteAddress: `192.0.2.${random.below(2)}` }, headers: {} };
