@@ -24,7 +24,7 @@ import {
   warning,
 } from "../finding.ts";
 import { assessEndpoint } from "./endpoint.ts";
-import { MUTE } from "./peers.ts";
+import { MOVE_MEMBER, MUTE } from "./peers.ts";
 import { ETCD_37_HINT } from "./token.ts";
 import { assessLostNames } from "./token-names.ts";
 
@@ -203,7 +203,7 @@ function* assessClusters(responding: readonly RespondingEndpoint[]): Generator<F
   yield error(
     "clusters_differ",
     `${first.url} and ${other.url} are members of different clusters`,
-    "pass the endpoints of one cluster; to move a member, stop it, move its data directory aside, run `etcdctl member add` unless the cluster lists it already, and start it with --initial-cluster-state existing" +
+    `pass the endpoints of one cluster; ${MOVE_MEMBER}` +
       (responding.some(({ status }) => isVersionAtLeast(status.version, "3.7")) ? ` (${ETCD_37_HINT})` : ""),
   );
 }

@@ -12,6 +12,10 @@ import { getUrlHost } from "../hosts.ts";
 import { assessPresentedCertificate } from "./certificate.ts";
 import { assessLostNames, hasTokenName } from "./token-names.ts";
 
+/** The advice for a member that is in the wrong cluster. */
+export const MOVE_MEMBER =
+  "to move a member, stop it, move its data directory aside, run `etcdctl member add` unless the cluster lists it as unstarted, and start it with --initial-cluster-state existing";
+
 export interface PeersInput {
   readonly peers: readonly PeerFacts[];
   /** The IDs in the examined member's log, if it has one. */
@@ -156,7 +160,7 @@ function assessClusters(responding: readonly RespondingPeer[], { identity }: Pee
       error(
         "clusters_differ",
         `${formatPeer(first)} is in cluster ${formatId(first.answer.clusterId)}, but ${formatPeer(other)} is in ${formatId(other.answer.clusterId)}: they were started with different member lists or tokens`,
-        "check the peer URLs, and which cluster has your data; to move a member, stop it, move its data directory aside, run `etcdctl member add` unless the cluster lists it already, and start it with --initial-cluster-state existing",
+        `check the peer URLs, and which cluster has your data; ${MOVE_MEMBER}`,
       ),
     ];
   }
