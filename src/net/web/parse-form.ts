@@ -14,7 +14,8 @@ export function parseForm(text: string): URLSearchParams | undefined {
   for (let at = text.indexOf("&"); at !== -1 && fields <= FIELDS_MAX; at = text.indexOf("&", at + 1))
     fields++;
   const isCheap = fields <= FIELDS_WITH_BAD_ESCAPE_MAX || (fields <= FIELDS_MAX && hasValidEscapes(text));
-  return isCheap ? new URLSearchParams(text) : undefined;
+  // URLSearchParams appends each `+` as a string of its own, which makes a run of them 32 times as large.
+  return isCheap ? new URLSearchParams(text.replaceAll("+", " ")) : undefined;
 }
 
 function hasValidEscapes(text: string): boolean {
