@@ -27,6 +27,8 @@ export class FairQueue<T extends FairUser> {
    * `trustsNewcomers`, it follows the busy user that has used the least.
    */
   #clockMs = 0;
+  /** The credit that all users together have spent since the clock last moved, or nobody was waiting. */
+  #spentCreditMs = 0;
   #arrivals = 0;
   readonly #trustsNewcomers: boolean;
   readonly #creditMs: number;
@@ -84,13 +86,30 @@ export class FairQueue<T extends FairUser> {
 
   charge(user: T, ms: number): void {
     const isWaiting = user.heapIndex !== -1;
-    user.usedMs = this.#getPosition(user) + ms;
+    const position = this.#getPosition(user);
+    user.usedMs = position + (this.#trustsNewcomers ? this.#spendCredit(position, ms) : ms);
     if (isWaiting) this.#waiting.set(user);
-    // With `trustsNewcomers`, the clock follows the user that has used the least. If it advanced by each user's fair
-    // share instead, users that all began with full credit would keep that credit forever.
-    if (this.#trustsNewcomers)
-      this.#clockMs = Math.max(this.#clockMs, Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs));
-    else this.#clockMs += ms / (this.#waiting.size + (isWaiting ? 0 : 1));
+    if (!this.#trustsNewcomers) {
+      this.#clockMs += ms / (this.size + (isWaiting ? 0 : 1));
+      return;
+    }
+    // The clock follows the user that has used the least. If it advanced by each user's fair share instead, users that
+    // all began with full credit would keep that credit forever.
+    const leastMs = Math.min(user.usedMs, this.next?.usedMs ?? user.usedMs);
+    if (leastMs > this.#clockMs || this.size === 0) this.#spentCreditMs = 0;
+    this.#clockMs = Math.max(this.#clockMs, leastMs);
+  }
+
+  /**
+   * Returns what `ms` cost a user at this position. A user without credit waits until all others have spent theirs,
+   * which for 50 new networks would take ten seconds. So beyond one user's credit, the price rises with the amount that
+   * has been spent, and n full credits last only as long as 1 + ln n.
+   */
+  #spendCredit(position: number, ms: number): number {
+    const price = Math.max(1, this.#spentCreditMs / this.#creditMs);
+    const spentMs = Math.min(ms * price, Math.max(0, this.#clockMs - position));
+    this.#spentCreditMs += spentMs;
+    return Math.max(ms, spentMs);
   }
 
   #getPosition({ usedMs }: T): number {

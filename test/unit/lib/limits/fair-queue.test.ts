@@ -48,3 +48,44 @@ test("an endless stream of new users does not starve one that has used more", ()
   }
   expect(newcomers).toBeLessThan(10);
 });
+
+/** Returns a queue of networks, and one that has spent its credit while the service was quiet. */
+function createQueueWithRegular(): { queue: FairQueue<FairUser>; regular: FairUser } {
+  const queue = new FairQueue<FairUser>({ trustsNewcomers: true });
+  const regular = new FairUser();
+  queue.charge(regular, 1000);
+  return { queue, regular };
+}
+
+/** Serves the others in pieces of 1 ms, and returns how long the user has to wait. */
+function measureWaitMs(queue: FairQueue<FairUser>, user: FairUser): number {
+  let waitMs = 0;
+  for (; queue.next !== user; waitMs++) queue.charge(getNextUser(queue), 1);
+  return waitMs;
+}
+
+test.for([
+  { groups: 1, networks: 50 },
+  { groups: 50, networks: 1 },
+  { groups: 1, networks: 500 },
+])("$groups times $networks new networks delay a regular one by less than two seconds", (row) => {
+  const { queue, regular } = createQueueWithRegular();
+  queue.add(regular);
+  let waitMs = 0;
+  for (let group = 0; group < row.groups; group++) {
+    for (let n = 0; n < row.networks; n++) queue.add(new FairUser());
+    waitMs += measureWaitMs(queue, regular);
+  }
+  expect(waitMs).toBeLessThan(2000);
+});
+
+test("once a flood has spent its credit, a new network has all of its own", () => {
+  const { queue } = createQueueWithRegular();
+  for (let n = 0; n < 50; n++) queue.add(new FairUser());
+  for (let ms = 0; ms < 2000; ms++) queue.charge(getNextUser(queue), 1);
+  const booting = new FairUser();
+  queue.add(booting);
+  let usedMs = 0;
+  for (; queue.next === booting; usedMs++) queue.charge(booting, 1);
+  expect(usedMs).toBeGreaterThanOrEqual(200);
+});
