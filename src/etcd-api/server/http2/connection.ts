@@ -117,10 +117,13 @@ export class Http2Connection implements FrameContext, StreamHost {
         socket.writableLength +
         this.#headBytes,
     );
-    this.#receiveMeter = this.account?.addMeter(() => this.budget.heldBytes, false);
     this.client = new ClientIdentity(socket);
     this.#handler = new FrameHandler(this);
     this.#reader = new FrameReader(this.#handler);
+    this.#receiveMeter = this.account?.addMeter(
+      () => this.budget.heldBytes + this.#handler.heldBytes + this.#reader.heldBytes,
+      false,
+    );
     this.sender.sendSettings([
       [Setting.maxConcurrentStreams, host.streamsMax],
       [Setting.maxHeaderListSize, host.headerListBytesMax],

@@ -64,6 +64,11 @@ export class FrameHandler implements FrameSink {
     this.#heads = new HeadCache(context.headerListBytesMax);
   }
 
+  /** The size of an unfinished header block. */
+  get heldBytes(): number {
+    return this.#block.heldBytes;
+  }
+
   get pieceBytesMax(): number | undefined {
     return this.#dataStream?.pieceBytesMax;
   }

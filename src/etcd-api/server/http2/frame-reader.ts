@@ -55,6 +55,11 @@ export class FrameReader {
     this.#frameBytesMax = frameBytesMax;
   }
 
+  /** The size of the buffer for a frame that has only partly arrived. */
+  get heldBytes(): number {
+    return this.#payload.length;
+  }
+
   /**
    * Reads a chunk from the socket, and passes its frames to the sink.
    * @param mayContinue Called after each frame or piece of DATA. Reading stops if it returns false.

@@ -27,6 +27,11 @@ export class HeaderBlock {
     return this.#fragments.length > 0;
   }
 
+  /** The size of the open block's fragments. */
+  get heldBytes(): number {
+    return this.isOpen ? this.#bytes : 0;
+  }
+
   /** Reads a HEADERS frame. @returns the block if it is complete. @throws ConnectionError */
   begin(flags: number, streamId: number, payload: Uint8Array): Uint8Array | undefined {
     if (streamId % 2 === 0)

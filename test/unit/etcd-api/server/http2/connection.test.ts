@@ -392,3 +392,23 @@ test("a connection that fails behind an unfinished write still sends its GOAWAY"
   await pipe.settle();
   expect(kinds(pipe).at(-1)).toBe("goAway 0");
 });
+
+test("an unfinished header block and an unfinished frame count against the budget", async () => {
+  const budget = new MemoryBudget({ softBytes: 30_000, hardBytes: 30_000 }, silentLogger);
+  const list = block(grpcHeaders("Echo", "padding", "X".repeat(12_000)));
+  const last = frame(FrameType.continuation, FrameFlag.endHeaders, 1, list.subarray(6000));
+  const begin = async (): Promise<Pipe> => {
+    const pipe = new Pipe({ accept, budget });
+    pipe.receive(HELLO, frame(FrameType.headers, 0, 1, list.subarray(0, 6000)), last.subarray(0, 10));
+    await pipe.settle();
+    return pipe;
+  };
+  const finished = await begin();
+  expect(budget.bytes).toBe(list.length);
+  finished.receive(last.subarray(10), rstStream(1));
+  await finished.settle();
+  expect(budget.bytes).toBe(0);
+
+  const stalled = [await begin(), await begin(), await begin()];
+  expect([finished.isClosed, stalled.some(({ isClosed }) => isClosed)]).toEqual([false, true]);
+});
