@@ -1,5 +1,6 @@
 /** Collects the chunks of a body. Small chunks are merged, because each one costs about 200 bytes besides its content. */
 import type { Readable } from "node:stream";
+import { concatBytes } from "./bytes.ts";
 
 /** Every `GROUP_CHUNKS` chunks are merged into one, unless together they are larger than `MERGED_BYTES_MAX`. */
 const GROUP_CHUNKS = 64;
@@ -21,7 +22,8 @@ export class BodyBuffer {
     this.#length += chunk.length;
     this.#groupBytes += chunk.length;
     if (++this.#groupChunks < GROUP_CHUNKS) return;
-    if (this.#groupBytes <= MERGED_BYTES_MAX) chunks.push(Buffer.concat(chunks.splice(-GROUP_CHUNKS)));
+    // `Buffer.concat` would take a short result from Node's pool, and so keep a whole block of it.
+    if (this.#groupBytes <= MERGED_BYTES_MAX) chunks.push(concatBytes(chunks.splice(-GROUP_CHUNKS)));
     this.#groupChunks = 0;
     this.#groupBytes = 0;
   }

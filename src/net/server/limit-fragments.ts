@@ -1,13 +1,21 @@
 /**
  * Protects a server from bodies that come in thousands of chunks. Node's parser calls into
- * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds.
+ * JavaScript for each fragment and cannot be interrupted, so such bodies would block the event loop for seconds. Each
+ * fragment also takes far more memory than its bytes, until a handler reads it.
  */
+
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { Readable } from "node:stream";
+import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import type { Meter } from "#lib/limits/memory-budget.ts";
 import { TokenBucket } from "#lib/limits/token-bucket.ts";
 
 /** This many fragments of each body are not counted. */
 const FREE_FRAGMENTS = 8;
+/** The memory of an unread fragment besides its content, which we measured as 420 bytes. */
+const FRAGMENT_BYTES = 512;
+/** The memory budget is updated each time that this many more fragments are unread. */
+const CHARGED_FRAGMENTS = 32;
 
 /** The rate limit on the remaining fragments. A connection that exceeds it is closed. */
 export interface FragmentLimit {
@@ -35,8 +43,9 @@ const buckets = new WeakMap<Socket, TokenBucket>();
  * Measured on Node 26: a body of 350,000 one-byte chunks costs 28 ms of CPU instead of 547.
  * `test/unit/discovery/http/floods.test.ts` fails if they change.
  */
-export function limitFragments(body: Readable, socket: Socket, limit: FragmentLimit): void {
-  const push = body.push.bind(body);
+export function limitFragments(body: IncomingMessage, outgoing: ServerResponse, limit: FragmentLimit): void {
+  const { socket } = body;
+  const push = createChargedPush(body, outgoing);
   let fragments = 0;
   let isCut = false;
   Object.assign(body, {
@@ -51,6 +60,30 @@ export function limitFragments(body: Readable, socket: Socket, limit: FragmentLi
     // node:http discards an unread body with this method. Its own version bypasses `push`.
     _dump: () => body.removeAllListeners("data").resume(),
   });
+}
+
+/** Returns the body's `push`, which now also charges the unread fragments to the connection until the response ends. */
+function createChargedPush(
+  body: IncomingMessage,
+  outgoing: ServerResponse,
+): (chunk: Buffer | null) => boolean {
+  const push = body.push.bind(body);
+  const account = Http1Meter.find(body.socket)?.account;
+  if (account === undefined) return push;
+  let unread = 0;
+  let meter: Meter | undefined;
+  const openMeter = (): Meter => {
+    outgoing.once("close", () => meter?.close());
+    return account.addMeter(() => Math.min(unread, body.readableLength) * FRAGMENT_BYTES, false);
+  };
+  return (chunk) => {
+    unread = body.readableLength === 0 ? 1 : unread + 1;
+    if (unread % CHARGED_FRAGMENTS === 0 && !outgoing.destroyed) {
+      meter ??= openMeter();
+      meter.update();
+    }
+    return push(chunk);
+  };
 }
 
 function countFragment(socket: Socket, { burst, perSecond }: FragmentLimit): boolean {

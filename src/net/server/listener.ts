@@ -361,7 +361,7 @@ export class Listener {
   #admit(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
     const { limits, hasSmallBodies = false } = this.#options;
     if (mayBeChunked(incoming, limits) || (hasSmallBodies && "content-length" in incoming.headers))
-      limitFragments(incoming, incoming.socket, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
+      limitFragments(incoming, outgoing, hasSmallBodies ? SMALL_BODIES : STREAMED_BODIES);
     chargeRequest(incoming, outgoing);
     return admitPipelined(incoming.socket, outgoing);
   }

@@ -117,6 +117,17 @@ const KINDS: readonly ChargedKind[] = [
     },
   },
   {
+    name: "a long poll with an unread body of 1,000 chunks",
+    batchSize: 50,
+    hasSocket: true,
+    hold(client, token) {
+      const socket = client.connect();
+      const head = `GET ${token}?wait=true HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n`;
+      socket.write(`${head}${"1\r\na\r\n".repeat(1000)}0\r\n\r\n`);
+      return waitForText(socket, "HTTP/1.1 200");
+    },
+  },
+  {
     name: "an idle HTTP/2 connection",
     hasSocket: true,
     hold: (client) => fillHeaderTables(client, 4),

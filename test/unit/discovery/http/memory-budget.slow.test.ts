@@ -90,3 +90,17 @@ test.for(["watches", "long polls"])(
     await expect.poll(() => budget.bytes).toBe(0);
   },
 );
+
+test.for([
+  ["a long poll", ""],
+  ["a request behind a long poll", "\r\nPOST /new HTTP/1.1\r\nHost: q\r\n"],
+])("the unread chunks of %s are charged until its response ends", async ([, next]) => {
+  const { connect: openWire, budget, path, put } = await serve(5_000_000);
+  const wire = await openWire();
+  const body = `${"1\r\na\r\n".repeat(1000)}0\r\n\r\n`;
+  wire.write(`GET ${path}?wait=true HTTP/1.1\r\nHost: q\r\n${next}Transfer-Encoding: chunked\r\n\r\n${body}`);
+  await wire.waitFor(/200 OK/);
+  await expect.poll(() => budget.bytes).toBeGreaterThan(400_000);
+  await put(`${path}/abc`, "m1=http://10.0.0.1:2380");
+  await expect.poll(() => budget.bytes).toBeLessThan(100_000);
+});
