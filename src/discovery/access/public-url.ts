@@ -65,7 +65,7 @@ function toCanonicalBase(text: string): string | undefined {
   const match = /^(https?):\/\/([^/]+)\/*$/i.exec(text);
   const scheme = match?.[1]?.toLowerCase();
   const host = match?.[2]?.toLowerCase();
-  if (scheme === undefined || host === undefined || !HOST.test(host)) return undefined;
+  if (scheme === undefined || host === undefined || !HOST.test(host) || !URL.canParse(text)) return undefined;
   const [, name = "", port] = /^(.*?)\.?(?::(\d+))?$/.exec(host) ?? [];
   if (port !== undefined && (Number(port) < 1 || Number(port) > 65_535)) return undefined;
   const isDefault = port === undefined || Number(port) === (scheme === "https" ? 443 : 80);

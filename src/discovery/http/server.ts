@@ -245,9 +245,10 @@ function createRequestHandler(options: HttpServerOptions): RequestListener {
   };
 }
 
-/** Returns an error if the request has a user in its URL, too many headers, or not exactly one Host header (RFC 9112 §3.2). */
+/** Returns an error if the request has a user in its URL, too many headers, or not exactly one valid Host header (RFC 9112 §3.2). */
 function checkHeaders({
   url = "",
+  headers: { host },
   rawHeaders,
   httpVersion,
 }: IncomingMessage): { status: number; cause: string } | undefined {
@@ -264,6 +265,8 @@ function checkHeaders({
   if (hosts > 1) return { status: 400, cause: `the request has ${hosts} Host headers; send one` };
   if (hosts === 0 && httpVersion !== "1.0")
     return { status: 400, cause: "the request has no Host header; HTTP/1.1 requires one" };
+  // hono only checks the characters, which lets names such as 1.2.3.4.5 through.
+  if (host !== undefined && !URL.canParse(`http://${host}`)) return { status: 400, cause: INVALID_URL };
   return undefined;
 }
 

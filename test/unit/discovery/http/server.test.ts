@@ -154,6 +154,8 @@ test.each([
     "the request has 2 Host headers; send one",
   ],
   ["GET /x HTTP/1.1\r\nHost: a b\r\n\r\n", "400 Bad Request", NO_URL],
+  ["GET /docs/ HTTP/1.1\r\nHost: 1.2.3.4.5\r\n\r\n", "400 Bad Request", NO_URL],
+  ["GET /docs/ HTTP/1.1\r\nHost: a.0x1:8087\r\n\r\n", "400 Bad Request", NO_URL],
   ["GET /x HTTP/1.1\r\nHost: q/../x\r\n\r\n", "400 Bad Request", NO_URL],
   ["GET \\x HTTP/1.1\r\nHost: q\r\n\r\n", "400 Bad Request", NOT_HTTP],
   ["GET http://[ HTTP/1.1\r\nHost: q\r\n\r\n", "400 Bad Request", NO_URL],
