@@ -14,7 +14,7 @@ import { openServerTls } from "#net/pki/server-tls.ts";
 import type { ServerTls } from "#net/pki/tls.ts";
 import { Access } from "./access/access.ts";
 import { ClientAddresses } from "./access/client-address.ts";
-import { OpenPolls, RateLimit } from "./access/client-limits.ts";
+import { OpenPolls, RateLimit, RequestSlots } from "./access/client-limits.ts";
 import { PublicUrls } from "./access/public-url.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
@@ -231,9 +231,11 @@ async function startHttpAndGrpc(
   };
   discovery.activity.include(() => ({ refused: rateLimit.rejectedCount + overClientLimit }));
   const polls = new OpenPolls(clientLimit, (ip) => onClientLimit("polls", ip));
+  const slots = new RequestSlots(options.memory.slots);
+  metrics.trackSlots(slots);
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
-  const services: ProtocolServices = { ...core, logger, clients, polls, urls, rateLimit, dns };
+  const services: ProtocolServices = { ...core, logger, clients, polls, slots, urls, rateLimit, dns };
   const server = await startHttpServer({
     app: createApp({ ...services, ...forConsole, tls, certificate: core.certificate }),
     redirectApp: options.redirectsHttp

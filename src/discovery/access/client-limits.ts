@@ -1,7 +1,10 @@
-/** The limits on one client's open polls and on its rate of new tokens. */
+/** The limits on one client's open polls, on its rate of new tokens, and on the requests that are handled at once. */
 
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
+import { FairSlots, Slot, type SlotRequest } from "#lib/limits/fair-slots.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
+import { SMALL_REQUEST_BYTES_MAX } from "../config/limits.ts";
+import type { MemoryPlan } from "../config/memory-plan.ts";
 import { RetryLaterError } from "../rules/rejection.ts";
 
 /** Applies `--client-limit` to long polls, watches and live pages, and ends all of them at shutdown. */
@@ -85,5 +88,25 @@ export class RateLimit {
     throw new RetryLaterError("too_many_requests", `too many new tokens from your ${level}`, seconds, {
       advice: `try again in ${seconds} s`,
     });
+  }
+}
+
+/** The slots that HTTP and gRPC share. Large requests have their own, so that they cannot delay a bootstrap. */
+export class RequestSlots {
+  readonly #small: FairSlots;
+  readonly #large: FairSlots;
+
+  constructor({ small, large }: MemoryPlan["slots"]) {
+    this.#small = new FairSlots(small);
+    this.#large = new FairSlots(large);
+  }
+
+  get delayedCounts(): MemoryPlan["slots"] {
+    return { small: this.#small.delayedCount, large: this.#large.delayedCount };
+  }
+
+  /** Returns a slot that has yet to be taken. @param bytes The size of the input that the handler may decode. */
+  claim(bytes: number, ip: string, request: SlotRequest): Slot {
+    return new Slot(bytes > SMALL_REQUEST_BYTES_MAX ? this.#large : this.#small, ip, request);
   }
 }

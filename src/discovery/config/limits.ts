@@ -15,6 +15,8 @@ export const HEADER_COUNT_MAX = 100;
 export const COOKIE_BYTES_MAX = 10 * 1024;
 /** A request with a larger body gets status 413. */
 export const BODY_BYTES_MAX = 64 * 1024;
+/** A larger request, with its URL and headers, has to wait for one of the few large slots. etcd's requests are small. */
+export const SMALL_REQUEST_BYTES_MAX = 2 * 1024;
 
 /** A larger gRPC request fails with RESOURCE_EXHAUSTED. */
 export const GRPC_REQUEST_BYTES_MAX = 16 * 1024;

@@ -14,8 +14,6 @@ export const SIZES = {
   tls: 56 * KIB,
   /** Each further HTTP/2 stream or pipelined request. */
   stream: 64 * KIB,
-  /** A read that waits for the store. */
-  read: 8 * KIB,
 } as const;
 
 /** The memory that the process needs without clients: Node, the code, V8's young generation and SQLite's page cache. */
@@ -32,6 +30,12 @@ const RESIDENT_SHARE = 0.8;
 const GUARDED_HEAP_BYTES_MIN = 256 * MIB;
 /** The heap counts as at most this multiple of V8's old generation, so that the guard acts before that is full. */
 const OLD_GENERATION_FACTOR = 1.2;
+/**
+ * For this much budget, the service gets one large slot and 64 small ones. Together they admit 208 KiB of input, and
+ * decoding makes an input at most 32 times larger (`test/unit/memory`), which comes to 6.5 MiB.
+ */
+const BUDGET_BYTES_PER_LARGE_SLOT = 36 * MIB;
+const SMALL_SLOTS_PER_LARGE_SLOT = 64;
 
 export interface MemoryPlan {
   /** The memory that the process may use. */
@@ -44,10 +48,10 @@ export interface MemoryPlan {
   readonly tokenCacheBytes: number;
   readonly dnsCacheBytes: number;
   /**
-   * The `InFlightLimit` for reads of the registry. They have a part of their own, because closing a read's connection
-   * does not free its memory.
+   * How many requests of each size may be handled at once. They get the last sixteenth of the budget, because closing a
+   * connection does not free its running handler. Input that expands more than tenfold also uses the room for garbage.
    */
-  readonly readsMax: number;
+  readonly slots: { readonly small: number; readonly large: number };
 }
 
 /**
@@ -61,6 +65,7 @@ export function planMemory(
   const liveBytes = Math.max(BUDGET_BYTES_MIN, Math.min(limitBytes - REST_BYTES, heapBytes) * LIVE_SHARE);
   const sixteenth = Math.floor(liveBytes / 16);
   const residentBytes = Math.max(limitBytes * RESIDENT_SHARE, REST_BYTES + liveBytes);
+  const largeSlots = Math.max(1, Math.round(liveBytes / BUDGET_BYTES_PER_LARGE_SLOT));
   return {
     limitBytes,
     guard: {
@@ -72,8 +77,7 @@ export function planMemory(
     clients: { hardBytes: 12 * sixteenth, roomBytes: 4 * sixteenth, softBytes: 2 * sixteenth, sizes: SIZES },
     tokenCacheBytes: 2 * sixteenth,
     dnsCacheBytes: sixteenth,
-    // The limit admits as many again from networks that have few reads in flight.
-    readsMax: Math.floor(sixteenth / SIZES.read / 2),
+    slots: { small: largeSlots * SMALL_SLOTS_PER_LARGE_SLOT, large: largeSlots },
   };
 }
 

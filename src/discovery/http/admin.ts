@@ -85,7 +85,7 @@ async function showToken(services: HttpServices, c: HttpContext): Promise<Respon
 }
 
 async function extendToken(services: HttpServices, c: HttpContext): Promise<Response> {
-  const given = await getAllParameters(c);
+  const given = getAllParameters(c);
   if (given.size === 0)
     throw new ParameterError("extend", "the request changes nothing", "send extend=DURATION");
   const { extend } = parseParameters(EXTEND_PARAMETERS, given);
@@ -105,7 +105,7 @@ function showStorage({ discovery }: HttpServices, c: HttpContext): Response {
 
 /** Responds with one step of a purge. */
 async function purgeTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
-  const given = parseParameters(PURGE_PARAMETERS, await getAllParameters(c));
+  const given = parseParameters(PURGE_PARAMETERS, getAllParameters(c));
   const query = {
     networks: given.network,
     label: given.label,

@@ -1,12 +1,13 @@
 /** The HTTP API and the web pages. Nothing here needs a socket, so tests can call `app.request()`. */
 import { Hono } from "hono";
 import { adminRoutes } from "./admin.ts";
+import { admit, provideFindToken } from "./admit.ts";
 import { BrowserPages } from "./browser/pages.ts";
 import type { App, HttpEnv, HttpServices } from "./context.ts";
 import { customTokenRoutes } from "./custom-token.ts";
 import { handleError, handleUnknownPath } from "./error-response.ts";
 import { dnsMemberRoutes } from "./members.ts";
-import { addHeadLength, identifyCaller, limitBody, limitReads, observe } from "./middleware.ts";
+import { addHeadLength, identifyCaller, observe } from "./middleware.ts";
 import { createHealthCheck, monitoringRoutes } from "./monitoring.ts";
 import { newRoutes } from "./new.ts";
 import { parseUrlPath, TOKEN_ROUTE } from "./paths.ts";
@@ -18,7 +19,13 @@ export function createApp(services: HttpServices): App {
   const pages = new BrowserPages(services, checkHealth);
 
   return new Hono<HttpEnv>({ getPath: (request) => parseUrlPath(request.url) })
-    .use(identifyCaller(services), observe(services), addHeadLength, limitReads(services), limitBody)
+    .use(
+      identifyCaller(services),
+      observe(services),
+      addHeadLength,
+      admit(services),
+      provideFindToken(services),
+    )
     .route("/new", newRoutes(services, pages))
     .route(`${TOKEN_ROUTE}/members`, dnsMemberRoutes(services, pages))
     .route(TOKEN_ROUTE, tokenRoutes(services, pages))

@@ -4,9 +4,12 @@ import type { HttpBindings } from "@hono/node-server";
 import type { Context, Hono, MiddlewareHandler } from "hono";
 import { routePath } from "hono/route";
 import type { ServedZone } from "#discovery-api/messages/about.ts";
+import type { Slot } from "#lib/limits/fair-slots.ts";
 import type { ServerTls } from "#net/pki/tls.ts";
 import { negotiateResponseKind } from "#net/web/accept.ts";
 import type { RequestCredentials } from "../access/access.ts";
+import type { HttpOrigin } from "../access/client-address.ts";
+import type { PublicUrls } from "../access/public-url.ts";
 import type { SignInLink } from "../access/sign-in-link.ts";
 import type { FrontEnds } from "../registry/front-ends.ts";
 import type { Token } from "../rules/cluster.ts";
@@ -24,7 +27,9 @@ export interface HttpEnv {
     caller: Caller;
     /** The token that the path names. Only a token's routes set it. */
     token: Token;
-    /** Reads a token for this client. @throws V2Rejection unavailable under overload. */
+    /** Only for the middleware in admit.ts. */
+    slot: Slot;
+    /** Reads a token for this client. @throws V2Rejection unavailable if the client disconnects. */
     findToken: (token: Token) => Promise<TokenLookup>;
     /** The index at which the request read its token. A client that gets an error may wait from the next index. */
     readIndex: number | undefined;
@@ -54,10 +59,20 @@ export function wantsPage(c: HttpContext): boolean {
   return negotiateResponseKind(c.req.header("accept")) === "page";
 }
 
-/** Whether a browser says that another website has caused the request. */
-export function isFromOtherSite(c: HttpContext): boolean {
+/** Whether another website may have made a browser send the request. */
+export function mayBeFromOtherSite({ urls }: HttpServices, c: HttpContext): boolean {
   const site = c.req.header("sec-fetch-site");
-  return site === "cross-site" || site === "same-site";
+  if (site !== undefined) return site === "cross-site" || site === "same-site";
+  // Over plain HTTP, browsers omit that header, and only a POST says where it comes from.
+  const origin = c.req.header("origin");
+  if (origin !== undefined) return !isOwnOrigin(urls, c, origin);
+  // Any page can cause a GET. PowerShell also calls itself Mozilla, but asks for no language.
+  const isMozilla = c.req.header("user-agent")?.startsWith("Mozilla/") === true;
+  return isMozilla && c.req.header("accept-language") !== undefined;
+}
+
+export function isOwnOrigin(urls: PublicUrls, c: HttpOrigin, origin: string): boolean {
+  return [c.req.url, urls.getBaseUrl(c)].some((url) => new URL(url).origin === origin);
 }
 
 /** The dependencies and settings that all routes share. */

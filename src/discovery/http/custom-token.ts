@@ -111,7 +111,7 @@ async function createCustomToken(
   c: HttpContext,
 ): Promise<Response> {
   const { token, credentials } = c.var;
-  const { value, label, prevExist } = parseEtcdParameters(CUSTOM_SIZE_PARAMETERS, await getPutParameters(c));
+  const { value, label, prevExist } = parseEtcdParameters(CUSTOM_SIZE_PARAMETERS, getPutParameters(c));
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
   const caller = access.authenticateCreator(credentials, SEND_KEY);
   if (prevExist !== undefined) {

@@ -1,6 +1,6 @@
 /** Turns errors into responses: etcd's JSON wherever etcd may be the client, and otherwise plain text or a page. */
 import type { ErrorHandler } from "hono";
-import { getErrorCode, RefusedError } from "#lib/errors.ts";
+import { RefusedError } from "#lib/errors.ts";
 import { describeForClient } from "../registry/store.ts";
 import { formatNewTokenCommand, RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
@@ -89,12 +89,7 @@ function getErrorHeaders(error: RefusedError): Readonly<Record<string, string>> 
   return error.code === "key_required" ? CHALLENGE : {};
 }
 
-/** Returns whether the client disconnected while sending its body. */
+/** Returns whether the service has dropped a request because its client had disconnected. */
 function isAbort(error: unknown): boolean {
-  return (
-    error instanceof Error &&
-    (getErrorCode(error) === "ECONNRESET" ||
-      error.name === "AbortError" ||
-      error.message.includes("prematurely closed"))
-  );
+  return error instanceof Error && error.name === "AbortError";
 }

@@ -15,7 +15,13 @@ import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { checkEditable, type EditedList, getHostLabel, getPublishedUrl } from "../rules/dns-token.ts";
 import type { MemberEdit } from "../rules/requests.ts";
 import type { BrowserPages } from "./browser/pages.ts";
-import { type App, type HttpContext, type HttpEnv, type HttpServices, isFromOtherSite } from "./context.ts";
+import {
+  type App,
+  type HttpContext,
+  type HttpEnv,
+  type HttpServices,
+  mayBeFromOtherSite,
+} from "./context.ts";
 import { toV2Rejection } from "./error-response.ts";
 import { allowOnly } from "./middleware.ts";
 import { getAllParameters, getFormParameters, parseParameters, requireDecodedPath } from "./parameters.ts";
@@ -44,7 +50,7 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
     .on(["PUT", "DELETE"], "/:name", async (c) => {
       requireDecodedPath(c);
       const name = c.req.param("name");
-      const peerUrl = c.req.method === "PUT" ? parseUrl(await getAllParameters(c)) : undefined;
+      const peerUrl = c.req.method === "PUT" ? parseUrl(getAllParameters(c)) : undefined;
       const result = await applyEdit(services, c, c.get("credentials"), { name, peerUrl });
       const headers = { "Content-Type": "application/json", "Cache-Control": "no-store" };
       const status = result.change === "added" ? 201 : 200;
@@ -55,14 +61,14 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
 
 /** The forms on the token's page need their own route, because a form cannot send PUT or DELETE. */
 async function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange> {
-  if (isFromOtherSite(c))
+  if (mayBeFromOtherSite(services, c))
     throw new RefusedError("bad_parameter", "another website cannot edit a token", {
       advice: "use the token's own page",
     });
-  const form = await getFormParameters(c);
+  const form = getFormParameters(c);
   const edit = { name: form.get("name") ?? "", peerUrl: form.has("remove") ? undefined : parseUrl(form) };
   const credentials = { ...c.get("credentials"), key: parseKeyField(form.get("key")) || undefined };
-  return applyEdit(services, c, credentials, edit);
+  return await applyEdit(services, c, credentials, edit);
 }
 
 function parseUrl(given: URLSearchParams): string {

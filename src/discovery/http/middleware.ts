@@ -1,16 +1,10 @@
 /** The middleware of every request, so that the routes only have to translate between HTTP and the service. */
-import { bodyLimit } from "hono/body-limit";
-import { identifyClient } from "#lib/limits/client.ts";
-import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
-import { getLane, ownLane } from "#lib/limits/scheduler.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
-import { BODY_BYTES_MAX } from "../config/limits.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { EndpointLabel } from "../service/metrics.ts";
 import {
   type App,
   describeRoute,
-  getNodeBindings,
   type HttpHandler,
   type HttpMiddleware,
   type HttpServices,
@@ -66,51 +60,6 @@ export const addHeadLength: HttpMiddleware = async (c, next) => {
   if (c.req.method !== "HEAD") return;
   const body = await c.res.clone().arrayBuffer();
   c.header("Content-Length", String(body.byteLength));
-};
-
-/**
- * Sets `findToken`, which shares the registry fairly between clients. It rejects excess reads with 503, which etcd
- * retries. After a 429, etcd would exit.
- */
-export function limitReads({ discovery, metrics, options }: HttpServices): HttpMiddleware {
-  const inFlight = new InFlightLimit(options.memory.readsMax);
-  return (c, next) => {
-    c.set("findToken", async (token) => {
-      const { network } = identifyClient(c.get("credentials").from);
-      if (!inFlight.take(network)) {
-        metrics.shedReads.inc();
-        throw new V2Rejection("unavailable", "too many requests at once; try again", { "Retry-After": "1" });
-      }
-      try {
-        const incoming = getNodeBindings(c)?.incoming;
-        const found = await discovery.findInTurn(token, incoming ? getLane(incoming) : ownLane);
-        c.set("readIndex", found.index);
-        return found;
-      } finally {
-        inFlight.release(network);
-      }
-    });
-    return next();
-  };
-}
-
-const enforceBodyLimit = bodyLimit({
-  maxSize: BODY_BYTES_MAX,
-  onError() {
-    // Closing the connection spares us the rest of the body.
-    throw new V2Rejection("bodyTooLarge", `the body is longer than ${BODY_BYTES_MAX} bytes`, {
-      Connection: "close",
-    });
-  },
-});
-
-/**
- * `bodyLimit` builds a web Request, which is slow. So we skip it for requests whose body no route reads, and for those
- * that declare a small one. Node's parser enforces the declared length.
- */
-export const limitBody: HttpMiddleware = (c, next) => {
-  const isSmall = Number(c.req.header("content-length")) <= BODY_BYTES_MAX;
-  return c.req.method === "GET" || isSmall ? next() : enforceBodyLimit(c, next);
 };
 
 /**

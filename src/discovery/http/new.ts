@@ -20,7 +20,7 @@ import {
   type HttpContext,
   type HttpEnv,
   type HttpServices,
-  isFromOtherSite,
+  mayBeFromOtherSite,
   OWNER_KEY_HEADER,
   wantsPage,
 } from "./context.ts";
@@ -94,13 +94,20 @@ export function newRoutes(services: HttpServices, pages: BrowserPages): App {
 function createFromForm(services: HttpServices, c: HttpContext, pages: BrowserPages): Promise<Response> {
   return createToken(services, c).then(
     ({ cluster, ownerKey }) => pages.serveCreated(c, cluster.token, ownerKey),
-    async (error: unknown) => {
+    (error: unknown) => {
       const { status, message } = toV2Rejection(services, c, error);
-      // If the body cannot be read, show the form without the user's input.
-      const input = await getAllParameters(c).catch(() => new URLSearchParams());
-      return pages.serveHome(c, status, { input, message, error });
+      return pages.serveHome(c, status, { input: readFormInput(c), message, error });
     },
   );
+}
+
+/** If the parameters cannot be read, the form is shown without the user's input. */
+function readFormInput(c: HttpContext): URLSearchParams {
+  try {
+    return getAllParameters(c);
+  } catch {
+    return new URLSearchParams();
+  }
 }
 
 interface CreatedToken {
@@ -112,9 +119,9 @@ interface CreatedToken {
 
 async function createToken(services: HttpServices, c: HttpContext): Promise<CreatedToken> {
   const { access, discovery } = services;
-  const caller = await admitCreator(services, c);
-  const request = await readCreateRequest(c);
-  checkNotFromOtherSite(c, request);
+  const caller = admitCreator(services, c);
+  const request = readCreateRequest(c);
+  checkNotFromOtherSite(services, c, request);
   const key = c.req.header(IDEMPOTENCY_HEADER);
   const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
   const owner = access.generateOwnerKey(idempotency?.ownerKey);
@@ -130,17 +137,17 @@ async function createToken(services: HttpServices, c: HttpContext): Promise<Crea
  * Applies `--rate-limit` and `--new-key`. The form's key field takes precedence over the Authorization header, because
  * a browser may also send the credentials of a reverse proxy.
  */
-async function admitCreator({ access, rateLimit }: HttpServices, c: HttpContext): Promise<Caller> {
+function admitCreator({ access, rateLimit }: HttpServices, c: HttpContext): Caller {
   const { from, key } = c.get("credentials");
   rateLimit.admit(from, access.isStrongCreator(key));
   if (access.newKeys === undefined && key === undefined) return { from };
-  const typed = c.req.method === "GET" ? undefined : parseKeyField((await getFormParameters(c)).get("key"));
+  const typed = c.req.method === "GET" ? undefined : parseKeyField(getFormParameters(c).get("key"));
   const advice = wantsPage(c) ? "enter it here" : `${SEND_KEY} or use \`quorate new --access-key-file\``;
   return access.authenticateCreator({ from, key: typed || key }, advice);
 }
 
-async function readCreateRequest(c: HttpContext): Promise<CreateRequest> {
-  const given = parseParameters(NEW_PARAMETERS, await getAllParameters(c));
+function readCreateRequest(c: HttpContext): CreateRequest {
+  const given = parseParameters(NEW_PARAMETERS, getAllParameters(c));
   return {
     size: given.size ?? (given.member.length || DEFAULT_SIZE),
     label: given.label,
@@ -156,13 +163,17 @@ async function readCreateRequest(c: HttpContext): Promise<CreateRequest> {
  * Any web page can make its visitors' browsers request `/new`. It must not create permanent tokens that way, because
  * nobody would know their URLs, and they would use up the limit of the visitors' network for good.
  */
-function checkNotFromOtherSite(c: HttpContext, { domain, members = [] }: CreateRequest): void {
-  if ((domain === undefined && members.length === 0) || !isFromOtherSite(c)) return;
+function checkNotFromOtherSite(
+  services: HttpServices,
+  c: HttpContext,
+  { domain, members = [] }: CreateRequest,
+): void {
+  if ((domain === undefined && members.length === 0) || !mayBeFromOtherSite(services, c)) return;
   throw new RefusedError(
     "bad_parameter",
-    "another website cannot create a token with a member list or a domain",
+    "this request may come from another website, so it cannot create a token with a member list or a domain",
     {
-      advice: "use curl, or open the URL yourself",
+      advice: "request the same URL with curl",
     },
   );
 }

@@ -9,6 +9,7 @@ import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#net/web/parse-form.ts";
+import { getBodyText } from "./admit.ts";
 import type { HttpContext } from "./context.ts";
 import { decodePath } from "./paths.ts";
 import { V2Rejection } from "./responses.ts";
@@ -47,8 +48,8 @@ export function getQueryParameters(c: HttpContext): URLSearchParams {
  * Returns the parameters in the body.
  * @throws V2Rejection invalidForm for a compressed, malformed or non-form body.
  */
-export async function getFormParameters(c: HttpContext): Promise<URLSearchParams> {
-  const text = c.req.method === "GET" ? "" : await c.req.text();
+export function getFormParameters(c: HttpContext): URLSearchParams {
+  const text = getBodyText(c);
   if (text === "") return new URLSearchParams();
   const encoding = c.req.header("content-encoding") ?? "identity";
   if (encoding.toLowerCase() !== "identity")
@@ -61,8 +62,8 @@ export async function getFormParameters(c: HttpContext): Promise<URLSearchParams
 }
 
 /** Returns the parameters of the body and the query. The body takes precedence. */
-export async function getAllParameters(c: HttpContext): Promise<URLSearchParams> {
-  const parameters = await getFormParameters(c);
+export function getAllParameters(c: HttpContext): URLSearchParams {
+  const parameters = getFormParameters(c);
   const inBody = new Set(parameters.keys());
   for (const [name, value] of getQueryParameters(c)) if (!inBody.has(name)) parameters.append(name, value);
   return parameters;

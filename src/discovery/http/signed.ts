@@ -12,6 +12,7 @@ import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { readStoredMessage } from "../rules/signed/stored-messages.ts";
+import { getBodyText } from "./admit.ts";
 import type { HttpContext, HttpServices } from "./context.ts";
 import { V2Rejection, v2Response } from "./responses.ts";
 
@@ -76,12 +77,7 @@ async function handlePost(services: HttpServices, c: HttpContext, token: Token):
   const { access, discovery, metrics, rateLimit } = services;
   const credentials = c.get("credentials");
   const { from } = credentials;
-  const body =
-    parseJsonObject(await c.req.text()) ??
-    rejectRequest("value_malformed", "the body is not a JSON object", {
-      advice: "expected key, message and signature",
-    });
-  const verified = verifyMessage(token, body);
+  const verified = verifyBody(c, token);
   let caller: Caller | undefined;
   // Count only a message that creates its token against the rate limit, so that another client at the same address
   // cannot block a cluster's reports.
@@ -99,6 +95,16 @@ async function handlePost(services: HttpServices, c: HttpContext, token: Token):
   const { after: cluster, plan } = result;
   if (plan !== undefined) metrics.countRegistration(plan.role, plan.created);
   return { cluster, index };
+}
+
+/** Parsed JSON can be far larger than its text, so the handler only gets the known fields to keep while it waits. */
+function verifyBody(c: HttpContext, token: Token): ReturnType<typeof verifyMessage> {
+  const body =
+    parseJsonObject(getBodyText(c)) ??
+    rejectRequest("value_malformed", "the body is not a JSON object", {
+      advice: "expected key, message and signature",
+    });
+  return verifyMessage(token, body);
 }
 
 /**

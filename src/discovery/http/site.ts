@@ -4,6 +4,7 @@ import { parseJsonObject } from "#lib/json-object.ts";
 import { VERSION } from "#lib/version.ts";
 import { findAsset, readAssets } from "#net/web/assets.ts";
 import { limitWaiting } from "#net/web/limit-waiting.ts";
+import { releaseSlot } from "./admit.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import { listTokenFlags } from "./browser/start-commands.ts";
 import { formatExactDuration } from "./browser/time-text.ts";
@@ -19,8 +20,8 @@ export function siteRoutes({ options, urls }: HttpServices, pages: BrowserPages)
   app.get("/", (c) =>
     wantsPage(c) ? pages.serveHome(c) : plainText(formatUsage(urls.getBaseUrl(c), options)),
   );
-  app.get("/status", limitWaiting(), (c) => pages.serveStatus(c));
-  app.get("/docs/*", limitWaiting(), (c) => pages.serveDocumentation(c));
+  app.get("/status", limitWaiting(), releaseSlot, (c) => pages.serveStatus(c));
+  app.get("/docs/*", limitWaiting(), releaseSlot, (c) => pages.serveDocumentation(c));
 
   app.get("/assets/*", (c) => {
     const asset = findAsset(c.req.path.slice(c.req.path.lastIndexOf("/") + 1));

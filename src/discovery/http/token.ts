@@ -159,7 +159,7 @@ export async function putMember(
 ): Promise<Response> {
   const token = c.get("token");
   checkNotSigned(token);
-  const { value = "", prevExist } = parseEtcdParameters(REGISTER_PARAMETERS, await getPutParameters(c));
+  const { value = "", prevExist } = parseEtcdParameters(REGISTER_PARAMETERS, getPutParameters(c));
   if (!isMemberId(id))
     throw new V2Rejection(
       "invalidField",
@@ -187,8 +187,8 @@ export async function putMember(
 }
 
 /** Rejects the parameters of etcd's v2 API that would change what a PUT means, and are not part of discovery. */
-export async function getPutParameters(c: HttpContext): Promise<URLSearchParams> {
-  const given = await getAllParameters(c);
+export function getPutParameters(c: HttpContext): URLSearchParams {
+  const given = getAllParameters(c);
   const unsupported = ["ttl", "prevValue", "prevIndex", "dir", "refresh"].find((name) => given.has(name));
   if (unsupported === undefined) return given;
   throw new V2Rejection("invalidField", `${unsupported} is not supported here: registrations are permanent`);

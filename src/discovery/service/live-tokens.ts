@@ -3,7 +3,8 @@
 import type { Logger } from "pino";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ExpiryClock, type ExpiryClockOptions } from "#lib/expiry-clock.ts";
-import { type Lane, ownLane } from "#lib/limits/scheduler.ts";
+import type { Slot } from "#lib/limits/fair-slots.ts";
+import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
@@ -70,25 +71,18 @@ export class LiveTokens {
       : { type: "gone", tombstone: state, index };
   }
 
-  /**
-   * Like `find`, but a live cluster is returned in a turn of the lane, so that rendering it delays no other client.
-   * @param needsTurn Whether the cluster is worth waiting for a turn.
-   */
-  async findInTurn(
-    token: Token,
-    lane: Lane,
-    needsTurn: (cluster: TokenCluster) => boolean = () => true,
-  ): Promise<TokenLookup> {
+  /** Like `find`, but a live cluster is returned in the request's turn, so that rendering it delays no other client. */
+  async findInTurn(token: Token, slot: Slot): Promise<TokenLookup> {
     const found = await this.find(token);
-    if (found.type !== "live" || !needsTurn(found.cluster) || lane.takeTurn()) return found;
+    if (found.type !== "live" || slot.takeTurn()) return found;
     // Thousands of waiting requests could each keep their own copy of a large cluster, so it is read again instead.
-    if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.#findAgainInTurn(token, lane);
-    await lane.nextTurn();
+    if (estimateBytes(found.cluster) > KEPT_BYTES_MAX) return this.#findAgainInTurn(token, slot);
+    await slot.nextTurn();
     return found;
   }
 
-  async #findAgainInTurn(token: Token, lane: Lane): Promise<TokenLookup> {
-    await lane.nextTurn();
+  async #findAgainInTurn(token: Token, slot: Slot): Promise<TokenLookup> {
+    await slot.nextTurn();
     return this.find(token, "watched");
   }
 

@@ -24,10 +24,6 @@ export class ServiceMetrics {
     "quorate_registration_answers_lost_total",
     "v3 registrations whose response was lost because the connection closed",
   );
-  readonly shedReads = this.#metrics.counter(
-    "quorate_reads_shed_total",
-    "Reads rejected with 503 because the service was busy",
-  );
   readonly clientLimitRejections = this.#metrics.counter(
     "quorate_client_limit_refusals_total",
     "Connections and requests rejected by --client-limit",
@@ -135,6 +131,15 @@ export class ServiceMetrics {
     return this.#metrics.counter(
       "quorate_memory_evictions_total",
       "Connections that were reset to stay within the memory budget",
+    );
+  }
+
+  trackSlots(slots: { readonly delayedCounts: MemoryPlan["slots"] }): void {
+    this.#metrics.computedCounter(
+      "quorate_requests_delayed_total",
+      "Requests that had to wait because too many of their size were being handled",
+      () => Object.entries(slots.delayedCounts),
+      ["size"],
     );
   }
 

@@ -4,7 +4,7 @@ import type { Logger } from "pino";
 import type { HostPort } from "#lib/host-port.ts";
 import type { Access } from "../access/access.ts";
 import type { ClientAddresses } from "../access/client-address.ts";
-import type { OpenPolls, RateLimit } from "../access/client-limits.ts";
+import type { OpenPolls, RateLimit, RequestSlots } from "../access/client-limits.ts";
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
@@ -22,6 +22,7 @@ export interface ProtocolServices {
   readonly urls: PublicUrls;
   readonly rateLimit: RateLimit;
   readonly polls: OpenPolls;
+  readonly slots: RequestSlots;
   /** Undefined if DNS is disabled. */
   readonly dns?: PublishedNames | undefined;
 }

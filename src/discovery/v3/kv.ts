@@ -10,9 +10,10 @@ import {
   type RangeResponse,
 } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
-import { type ServerCall, waitUntilReady } from "#etcd-api/server/service.ts";
+import type { ServerCall } from "#etcd-api/server/service.ts";
 import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
+import type { Slot } from "#lib/limits/fair-slots.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
 import { isDnsToken, type MemberId, type Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
@@ -53,14 +54,14 @@ export class RegistryKv {
    * Serves a Range. A missing, signed or DNS token has no keys, but the first request for its size fails with an explanation
    * (first-request.ts).
    */
-  async range(request: RangeRequest, call: ServerCall): Promise<RangeResponse> {
+  async range(request: RangeRequest, call: ServerCall, slot: Slot): Promise<RangeResponse> {
     if (request.key.length === 0) throw RPC_ERRORS.emptyKey;
     const range = parseTokenRange(request.key, request.rangeEnd);
     // `etcdctl endpoint health` reads this key and treats exactly this error as healthy.
     if (range === undefined)
       throw decodeLatin1(request.key) === "health" ? RPC_ERRORS.permissionDenied : OUTSIDE_TOKEN;
     try {
-      const found = await this.#find(range, call);
+      const found = await this.#find(range, slot);
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
       const hasKeys = found.type === "live" && !isDnsToken(found.cluster);
       if (!hasKeys && isForSize && this.#missing.isFirst(call.remoteAddress)) {
@@ -74,13 +75,13 @@ export class RegistryKv {
     }
   }
 
-  async #find({ token, isSingle }: TokenRange, call: ServerCall): Promise<TokenLookup> {
+  async #find({ token, isSingle }: TokenRange, slot: Slot): Promise<TokenLookup> {
     const { discovery } = this.#services;
     if (isSignedToken(token)) return { type: "unknown", index: discovery.baseIndex };
     if (isSingle) return discovery.find(token);
     // The first read brings this front end up to date. Its result is dropped, because thousands of waiting calls could
     // each keep their own copy of a large cluster.
-    await discovery.find(token).then(() => waitUntilReady(call));
+    await discovery.find(token).then(() => slot.nextTurn());
     return discovery.find(token, "watched");
   }
 

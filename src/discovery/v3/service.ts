@@ -15,12 +15,14 @@ import { Code, RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { getMethodPath, type RpcMethod } from "#etcd-api/proto/rpc-method.ts";
 import {
   bidiStream,
+  decodeOrFail,
   expectSmallResponse,
   type Method,
   type Methods,
   type ServerCall,
   unary,
 } from "#etcd-api/server/service.ts";
+import type { Slot } from "#lib/limits/fair-slots.ts";
 import { isKey } from "../access/key-file.ts";
 import { GRPC_REQUEST_FIELDS_MAX } from "../config/limits.ts";
 import type { ProtocolServices } from "../service/protocol-services.ts";
@@ -43,8 +45,8 @@ export function createV3Methods(services: ProtocolServices): Methods {
   const watches = trackWatches(services.discovery, services.logger);
 
   return new Map<string, Method>([
-    serveUnary(KV.method.range, (request, call) => kv.range(request, call)),
-    serveUnary(KV.method.put, (request, call) => kv.put(request, call)),
+    serveUnary(services, KV.method.range, (request, call, slot) => kv.range(request, call, slot)),
+    serveUnary(services, KV.method.put, (request, call) => kv.put(request, call)),
     [getMethodPath(KV.method.deleteRange), UNSUPPORTED],
     [getMethodPath(KV.method.txn), UNSUPPORTED],
     [getMethodPath(KV.method.compact), UNSUPPORTED],
@@ -56,14 +58,14 @@ export function createV3Methods(services: ProtocolServices): Methods {
         (stream) => new TokenWatchStream(stream, services, watches).start(),
       ),
     ],
-    serveUnary(Auth.method.authenticate, ({ password }) => {
+    serveUnary(services, Auth.method.authenticate, ({ password }) => {
       // A member that was configured with a user continues without authentication after this error.
       if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
       // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
       // and is subject to the rate limit.
       return { header: buildV3Header(services.discovery.baseIndex), token: password };
     }),
-    serveUnary(Health.method.check, ({ service }) => {
+    serveUnary(services, Health.method.check, ({ service }) => {
       if (service !== "") throw UNKNOWN_SERVICE;
       return { status: HealthCheckResponse_ServingStatus.SERVING };
     }),
@@ -71,18 +73,34 @@ export function createV3Methods(services: ProtocolServices): Methods {
 }
 
 /** @throws RpcError requestTooLarge; RefusedError malformed_message */
-function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
+export function decodeRequest<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
   let fields = 0;
   return decodeMessage(schema, bytes, () => {
     if (++fields > GRPC_REQUEST_FIELDS_MAX) throw RPC_ERRORS.requestTooLarge;
   });
 }
 
+/** A call is only decoded once it has a slot. It keeps the slot until its handler returns, even if it is cancelled. */
 function serveUnary<I extends DescMessage, O extends DescMessage>(
+  { clients, slots }: ProtocolServices,
   method: RpcMethod<I, O>,
-  handle: (request: MessageShape<I>, call: ServerCall) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
+  handle: (
+    request: MessageShape<I>,
+    call: ServerCall,
+    slot: Slot,
+  ) => MessageInitShape<O> | Promise<MessageInitShape<O>>,
 ): [path: string, Method] {
   const decode = (bytes: Uint8Array): MessageShape<I> => decodeRequest(method.input, bytes);
   const encode = (response: MessageInitShape<O>): Uint8Array => encodeMessage(method.output, response);
-  return [getMethodPath(method), unary(decode, encode, handle, expectSmallResponse)];
+  const admit = async (bytes: Uint8Array, call: ServerCall): Promise<MessageInitShape<O>> => {
+    const slot = slots.claim(bytes.length, clients.getCallAddress(call), call);
+    if (!slot.tryTake()) await slot.nextTurn();
+    try {
+      return await handle(decodeOrFail(decode, bytes), call, slot);
+    } finally {
+      slot.release();
+    }
+  };
+  // `unary` first waits until the client has room for a response, which a client that does not read can drag out.
+  return [getMethodPath(method), unary((bytes) => bytes, encode, admit, expectSmallResponse)];
 }

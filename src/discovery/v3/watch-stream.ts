@@ -91,7 +91,9 @@ export class TokenWatchStream {
   #isCreating = false;
   #isClosed = false;
   #progress: NodeJS.Timeout | undefined;
-  #releaseSlot: (() => void) | undefined;
+  #forgetPoll: (() => void) | undefined;
+  /** Ends the wait for a slot. The call would keep a listener for every watch that the stream has ever created. */
+  #stopWaiting: ((reason: Error) => void) | undefined;
 
   constructor(
     stream: PacedStream<WatchRequest, WatchResponse>,
@@ -109,8 +111,8 @@ export class TokenWatchStream {
     const { clients, polls } = this.#services;
     const address = clients.getCallAddress(stream.call);
     // This error makes the client reconnect and resume without missing an event.
-    this.#releaseSlot = polls.add(address, () => this.fail(RPC_ERRORS.stopped));
-    if (this.#releaseSlot === undefined) {
+    this.#forgetPoll = polls.add(address, () => this.fail(RPC_ERRORS.stopped));
+    if (this.#forgetPoll === undefined) {
       // Use Unavailable, because after any other code a waiting member repeats its watch in an endless loop.
       const error = new RpcError(Code.unavailable, polls.describeLimit(address));
       setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
@@ -176,13 +178,28 @@ export class TokenWatchStream {
       return this.#rejectWatch(`etcdserver: more than ${WATCHES_PER_STREAM_MAX} watches on a stream`);
     if (this.#watches.has(request.watchId) && request.watchId !== 0n)
       return this.#rejectWatch("mvcc: duplicate watch ID provided on the WatchStream");
-    const found = await this.#services.discovery.find(range.token);
+    const { clients, discovery, slots } = this.#services;
+    const address = clients.getCallAddress(this.#stream.call);
+    // The read goes on if the stream is cancelled, so without a slot, such reads would pile up while the store is slow.
+    const slot = slots.claim(0, address, {
+      lane: this.#stream.call.lane,
+      onCancel: (listener) => {
+        this.#stopWaiting = listener;
+      },
+    });
+    if (!slot.tryTake()) await slot.nextTurn();
+    let found: TokenLookup;
+    try {
+      found = await discovery.find(range.token);
+    } finally {
+      slot.release();
+    }
     if (this.#isClosed) return;
     // The rest of this method must be synchronous, or the watch could miss a change.
     const watch = new OpenWatch(this, this.#assignId(request), range, request, found.index);
     this.#watches.set(watch.id, watch);
     this.send({ watchId: watch.id, created: true });
-    this.#allWatches.add(watch, this.#services.clients.getCallAddress(this.#stream.call));
+    this.#allWatches.add(watch, address);
     if (found.type === "live") watch.sendPuts(found.cluster);
     if (request.progressNotify) this.#progress ??= setInterval(() => this.#sendProgress(), PROGRESS_MS);
   }
@@ -242,7 +259,8 @@ export class TokenWatchStream {
     this.#isClosed = true;
     clearInterval(this.#progress);
     for (const watch of this.#watches.values()) this.#forget(watch);
-    this.#releaseSlot?.();
+    this.#forgetPoll?.();
+    this.#stopWaiting?.(RPC_ERRORS.canceled);
   }
 }
 

@@ -87,17 +87,6 @@ export interface PacedStream<Request, Response> extends ServerStream<Request, Re
   checkReady(): boolean;
 }
 
-/**
- * Resolves when the server has time for a call. A handler awaits it between its I/O and building a large response.
- * @throws RpcError as soon as the call is cancelled, because the waiting handler would keep its connection in memory.
- */
-export function waitUntilReady(call: ServerCall): Promise<void> {
-  return new Promise((resolve, reject) => {
-    call.onCancel(reject);
-    if (!call.isCanceled) call.lane.runLater(resolve);
-  });
-}
-
 /** A method may return its response synchronously, which is cheaper than a promise. */
 export type UnaryMethod = {
   readonly type: "unary";
@@ -272,7 +261,7 @@ class TypedStream<Request, Response> implements PacedStream<Request, Response> {
 }
 
 /** Decodes a request. @throws RpcError with the text of grpc-go's `recv` if the message is malformed. */
-function decodeOrFail<T>(decode: Decode<T>, message: Uint8Array): T {
+export function decodeOrFail<T>(decode: Decode<T>, message: Uint8Array): T {
   try {
     return decode(message);
   } catch (error) {

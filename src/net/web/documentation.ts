@@ -8,6 +8,7 @@ import { copyable, type Markup } from "./components.ts";
 import { getDocuments, getPictures, toPageName } from "./documents.ts";
 import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
 import { getRelativeRoot, type Link, type PageContent, renderPageResponse } from "./page.ts";
+import { parseForm } from "./parse-form.ts";
 import { SEARCH, SearchPage, searchForm } from "./search-page.ts";
 
 const FOLDER = "docs/";
@@ -55,7 +56,7 @@ export class Documentation {
    * @param url The URL of a request for the documentation folder or anything in it.
    */
   async respond(url: string, lane: Lane): Promise<Response> {
-    const { pathname: path, searchParams } = new URL(url);
+    const { pathname: path, search } = new URL(url);
     const root = getRelativeRoot(url, this.#base);
     const prefix = this.#base + FOLDER;
     if (!path.startsWith(prefix)) return redirect(root + FOLDER);
@@ -66,7 +67,7 @@ export class Documentation {
       return new Response(picture, { headers: { ...PICTURE_HEADERS, "Content-Type": type } });
     }
     if (name === SEARCH) {
-      const query = searchParams.get("q")?.trim() ?? "";
+      const query = parseForm(search)?.get("q")?.trim() ?? "";
       if (query === "") return redirect(root + FOLDER);
       return this.#renderLayout(await this.#search.render(query, root + FOLDER, lane), name, root);
     }

@@ -11,7 +11,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Logger } from "pino";
 import { Access } from "#discovery/access/access.ts";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
-import { OpenPolls, RateLimit } from "#discovery/access/client-limits.ts";
+import { OpenPolls, RateLimit, RequestSlots } from "#discovery/access/client-limits.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { createApp } from "#discovery/http/app.ts";
@@ -33,6 +33,7 @@ import {
 import { RPC_ERRORS, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import type { ServerCall } from "#etcd-api/server/service.ts";
 import { must } from "#lib/assert.ts";
+import { FairSlots, Slot } from "#lib/limits/fair-slots.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { Random } from "#test/sim/random.ts";
@@ -127,6 +128,7 @@ function createService(discovery: Discovery, logger: Logger): Service {
     metrics: new ServiceMetrics(discovery),
     urls: new PublicUrls(undefined, clients, BASE_URL),
     rateLimit: new RateLimit(0),
+    slots: new RequestSlots({ small: 2, large: 2 }),
     polls: new OpenPolls(0, () => {}),
     options: { ...must(readServeOptions([], {}), () => "asked for help"), waitTimeoutMs: 1 },
   };
@@ -226,6 +228,7 @@ async function operate(
           limit: BigInt(random.below(3)),
         }),
         call,
+        new Slot(new FairSlots(1), "", call),
       ),
   ];
   const changes = random.chance(isEditable ? 800 : 50) ? edits : registrations;

@@ -154,7 +154,9 @@ export class BrowserPages {
 }
 
 function respondWithPage(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
-  return renderPageResponse({ links: LINKS, ...content, root: getRelativeRoot(c.req.url), ...more });
+  // Without any referrer, browsers would hide the origin of our own forms too. This policy still hides the token.
+  const headers = { "Referrer-Policy": "strict-origin", ...more?.headers };
+  return renderPageResponse({ links: LINKS, ...content, root: getRelativeRoot(c.req.url), ...more, headers });
 }
 
 /** Puts a banner above the content if the registry cannot be written. @param failure The health check's result. */

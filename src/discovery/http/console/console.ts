@@ -15,7 +15,14 @@ import type { Discovery } from "#discovery/service/service.ts";
 import { hideUrlSecrets } from "#lib/hide-secrets.ts";
 import { banner, seeOther } from "#net/web/components.ts";
 import { errorPage, notFoundPage } from "#net/web/page.ts";
-import { type App, type HttpContext, type HttpEnv, type HttpHandler, type HttpServices } from "../context.ts";
+import {
+  type App,
+  type HttpContext,
+  type HttpEnv,
+  type HttpHandler,
+  type HttpServices,
+  isOwnOrigin,
+} from "../context.ts";
 import { toV2Rejection } from "../error-response.ts";
 import {
   defineFromFlags,
@@ -79,11 +86,7 @@ export function createConsole(services: HttpServices): App {
   app.onError((error, c) => serveErrorPage(services, c, error));
   app.notFound((c) => serveConsolePage(c, notFoundPage(getRootPath(c)), { status: 404 }));
   // SameSite is not enough, because the hosts in the DNS zone may belong to the same site.
-  app.use(
-    csrf({
-      origin: (origin, c) => [c.req.url, urls.getBaseUrl(c)].some((url) => new URL(url).origin === origin),
-    }),
-  );
+  app.use(csrf({ origin: (origin, c) => isOwnOrigin(urls, c, origin) }));
   addSignIn(app, services, keys);
 
   const overview = new OverviewPage(services);
@@ -120,7 +123,7 @@ export function createConsole(services: HttpServices): App {
     ["GET", "POST"],
     "/admin/extend",
     withToken(async (c, cluster, id) => {
-      const given = (await getAllParameters(c)).get("by") ?? "";
+      const given = getAllParameters(c).get("by") ?? "";
       const { by } = parseParameters(EXTEND_FORM, new URLSearchParams({ by: given }));
       const now = discovery.systemNow();
       if (c.req.method !== "POST")
@@ -207,7 +210,7 @@ async function handleSearch(
   c: HttpContext,
   links: TokenLinks,
 ): Promise<Response> {
-  const query = readListQuery(await getFormParameters(c));
+  const query = readListQuery(getFormParameters(c));
   const words: string[] = [];
   // Keep the secret of a pasted join URL out of the URL of the results page.
   const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];

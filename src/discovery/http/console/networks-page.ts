@@ -46,7 +46,7 @@ export function serveNetworks(
   return async (c) => {
     const path = `${getRelativeRoot(c.req.url)}admin/networks`;
     if (c.req.method === "POST") {
-      await purge(services, readQuery(services, await getFormParameters(c)), c.get("caller"));
+      await purge(services, readQuery(services, getFormParameters(c)), c.get("caller"));
       return seeOther(`${path}?deleted`);
     }
     const given = getQueryParameters(c);

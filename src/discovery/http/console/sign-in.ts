@@ -33,7 +33,7 @@ export function addSignIn(app: App, services: HttpServices, keys: SessionKeys): 
 
 function signInWithKey({ access, clients, logger }: HttpServices): HttpHandler {
   return async (c) => {
-    const form = await getFormParameters(c);
+    const form = getFormParameters(c);
     const from = clients.getAddress(c);
     const key = parseKeyField(form.get("key"));
     const returnPath = RETURN_PATH.exec(form.get("place") ?? "")?.[0] ?? "admin";

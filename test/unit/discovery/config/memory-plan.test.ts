@@ -1,20 +1,21 @@
 import { expect, test } from "vitest";
-import { planMemory, SIZES } from "#discovery/config/memory-plan.ts";
+import { planMemory } from "#discovery/config/memory-plan.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
 
 const MIB = 1024 * 1024;
 
 test.for([
-  { limit: 512, heap: 304, budget: 152 },
-  { limit: 512, heap: 4192, budget: 160 },
-  { limit: 256, heap: 176, budget: 32 },
-  { limit: 128, heap: 176, budget: 16 },
-  { limit: 65_536, heap: 4192, budget: 2096 },
+  { limit: 512, heap: 304, budget: 152, slots: { small: 256, large: 4 } },
+  { limit: 512, heap: 4192, budget: 160, slots: { small: 256, large: 4 } },
+  { limit: 256, heap: 176, budget: 32, slots: { small: 64, large: 1 } },
+  { limit: 128, heap: 176, budget: 16, slots: { small: 64, large: 1 } },
+  { limit: 65_536, heap: 4192, budget: 2096, slots: { small: 3712, large: 58 } },
 ])("with $limit MiB of memory and a heap limit of $heap MiB, the budget is $budget MiB", (row) => {
   const plan = planMemory(row.limit * MIB, row.heap * MIB);
-  const readBytes = 2 * plan.readsMax * SIZES.read;
+  const slotBytes = plan.budgetBytes / 16;
+  expect(plan.slots).toEqual(row.slots);
   expect(plan.budgetBytes).toBe(row.budget * MIB);
-  expect(plan.clients.hardBytes + plan.tokenCacheBytes + plan.dnsCacheBytes + readBytes).toBe(
+  expect(plan.clients.hardBytes + plan.tokenCacheBytes + plan.dnsCacheBytes + slotBytes).toBe(
     plan.budgetBytes,
   );
 });

@@ -1,6 +1,5 @@
 /** `/health`, `/metrics`, `/version` and `/robots.txt`, and how the service reports errors. */
 import { expect, test, vi } from "vitest";
-import { planMemory } from "#discovery/config/memory-plan.ts";
 import type { StoreStats } from "#discovery/registry/store.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
@@ -163,42 +162,6 @@ test('an unexpected error is logged in full, and the client gets only "internal 
   const answer = await readRejection(broken.app.request("/0123456789abcdef0123456789abcdef"));
   expect(answer).toEqual({ status: 503, errorCode: 300, cause: "internal error" });
   expect(broken.logged.join("")).toContain("TypeError: x is undefined");
-});
-
-test("reads beyond the concurrency limit get 503, but long polls and registrations do not", async () => {
-  let release = (): void => undefined;
-  const gate = new Promise<void>((resolve) => {
-    release = resolve;
-  });
-  let held = 0;
-  const memory = planMemory(512 * 1024 * 1024);
-  const harness = await openHarness({
-    memory,
-    wrap: (discovery) =>
-      withMethods({
-        async find(token) {
-          held++;
-          await gate;
-          return discovery.find(token);
-        },
-      })(discovery),
-  });
-  const path = await harness.createToken();
-  const reads = Array.from({ length: memory.readsMax + 1 }, async () => harness.app.request(path));
-  await expect.poll(() => held, { interval: 5 }).toBe(memory.readsMax);
-  const shed = (await Promise.all(reads.slice(-1)))[0];
-  expect([shed?.status, shed?.headers.get("retry-after")]).toEqual([503, "1"]);
-  expect((await harness.put(`${path}/abc`, "m1=http://10.0.0.1:2380")).status).toBe(201);
-  const poll = harness.app.request(`${path}?wait=true&waitIndex=3`);
-  const lookalikes = ["wait=false", "status&xwait=true", "domain&wait=true"].map(async (query) =>
-    harness.app.request(`${path}?${query}`),
-  );
-  release();
-  expect((await Promise.all(lookalikes)).map(({ status }) => status)).toEqual([503, 503, 503]);
-  expect((await poll).status).toBe(200);
-  const statuses = (await Promise.all(reads.slice(0, -1))).map(({ status }) => status);
-  expect(new Set(statuses)).toEqual(new Set([200]));
-  expect(await (await harness.app.request("/metrics")).text()).toContain("quorate_reads_shed_total 4");
 });
 
 test("no token is ever logged", async () => {

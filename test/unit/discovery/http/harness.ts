@@ -7,7 +7,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { onTestFinished } from "vitest";
 import { Access, type AccessOptions } from "#discovery/access/access.ts";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
-import { OpenPolls, RateLimit } from "#discovery/access/client-limits.ts";
+import { OpenPolls, RateLimit, RequestSlots } from "#discovery/access/client-limits.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import type { MemoryPlan } from "#discovery/config/memory-plan.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
@@ -53,6 +53,7 @@ export interface Harness {
   readonly registry: Registry;
   readonly discovery: Discovery;
   readonly polls: OpenPolls;
+  readonly slots: RequestSlots;
   readonly clients: ClientAddresses;
   readonly grpcMethods: Methods;
   /** Every log line so far. */
@@ -91,8 +92,11 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   const urls = new PublicUrls(options.publicUrl, clients, "http://127.0.0.1:8087");
   const access = new Access(options.access ?? {}, logger, new EventLog(logger));
   const { getDomain } = options;
+  const serveOptions = toServeOptions(options);
+  const slots = new RequestSlots(serveOptions.memory.slots);
   const services = {
-    options: toServeOptions(options),
+    options: serveOptions,
+    slots,
     access,
     discovery,
     logger,
@@ -116,6 +120,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     registry,
     discovery,
     polls,
+    slots,
     clients,
     grpcMethods,
     logged,

@@ -192,19 +192,20 @@ describe("who may edit", () => {
   test("an edit needs the owner key if the token has one, also from the page's form", async () => {
     const { app, path, edit, read, ownerKey } = await openToken(TWO, { access: { requireOwnerKey: true } });
     const url = "http://10.0.0.3:2380";
-    const post = (key: string, site = "same-origin") =>
+    const post = (key: string, headers: Record<string, string> = { "Sec-Fetch-Site": "same-origin" }) =>
       app.request(`${path}/members`, {
         method: "POST",
         body: form({ name: "c", url, key }),
-        headers: { "Sec-Fetch-Site": site },
+        headers,
       });
     const rejected = [
       await edit("a"),
       await edit("a", url, { Authorization: "Bearer wrong" }),
       await post("wrong"),
-      await post(ownerKey, "cross-site"),
+      await post(ownerKey, { "Sec-Fetch-Site": "cross-site" }),
+      await post(ownerKey, { Origin: "http://evil.test" }),
     ];
-    expect(rejected.map(({ status }) => status)).toEqual([401, 401, 401, 400]);
+    expect(rejected.map(({ status }) => status)).toEqual([401, 401, 401, 400, 400]);
     expect(await (await post(ownerKey)).text()).toContain("<h1>Member c added</h1>");
     await edit("a", undefined, { Authorization: `Bearer ${ownerKey}` });
     expect((await read()).members.map(({ name }) => name)).toEqual(["b", "c"]);

@@ -235,3 +235,27 @@ test.each([
   const { app } = await openHarness({ allowedDomains: ["example.com"] });
   expect((await app.request(`/new?${query}`, { headers: { "Sec-Fetch-Site": site } })).status).toBe(status);
 });
+
+const BROWSER = { "User-Agent": "Mozilla/5.0 (X11; Linux x86_64)", "Accept-Language": "en" };
+
+test.for([
+  ["a form on another website", "POST", { Origin: "http://evil.test" }, 400],
+  ["a form on another port", "POST", { Origin: "http://quorate.test:81" }, 400],
+  ["a form that hides its origin", "POST", { Origin: "null" }, 400],
+  ["a picture or a link", "GET", BROWSER, 400],
+  ["the service's own form", "POST", { ...BROWSER, Origin: "http://quorate.test" }, 200],
+  ["that form behind a proxy", "POST", { ...BROWSER, Origin: "http://public.test" }, 200],
+  ["PowerShell", "GET", { "User-Agent": "Mozilla/5.0 (Windows NT 10.0) PowerShell/7.5.0" }, 200],
+  ["Node's fetch", "GET", { "User-Agent": "node", "Accept-Language": "*" }, 200],
+] as const)("over plain HTTP, only the user can create a permanent token: %s", async (row) => {
+  const [, method, headers, status] = row;
+  const { app } = await openHarness({ publicUrl: "http://public.test/discovery" });
+  const url = "http://quorate.test/new?member=a=http://10.0.0.1:2380";
+  expect((await app.request(url, { method, headers })).status).toBe(status);
+});
+
+test("an invalid host from a trusted proxy is ignored", async () => {
+  const { app } = await openHarness({ trustProxy: ["10.0.0.1"] });
+  const proxy = fakeConnection("10.0.0.1", { "x-forwarded-host": "1.2.3.4.5" });
+  expect(await (await app.request("/new", {}, proxy)).text()).toContain("http://127.0.0.1:8087/");
+});

@@ -22,7 +22,7 @@ test("browsers get HTML pages, and other clients get JSON", async () => {
     "content-security-policy":
       "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
     "content-type": "text/html; charset=utf-8",
-    "referrer-policy": "no-referrer",
+    "referrer-policy": "strict-origin",
     vary: "Accept",
     "x-content-type-options": "nosniff",
     "x-robots-tag": "noindex, nofollow",
