@@ -42,6 +42,8 @@ x-front-end: &front-end
     - --store-endpoints=http://store0:2379,http://store1:2379,http://store2:2379
   # Each front end derives its memory budget from this limit. Without it, each would plan with the whole host's memory.
   mem_limit: 512m
+  # Otherwise, the kernel keeps megabytes for each client that stops reading, and counts them against that limit.
+  sysctls: [net.ipv4.tcp_notsent_lowat=16384]
   depends_on: [store0, store1, store2]
   restart: unless-stopped
 
@@ -56,6 +58,7 @@ services:
       - ${DISCOVERY_PEM:?set it to the path of a certificate chain with its key}:/etc/haproxy/discovery.pem:ro
     networks: { front: { ipv4_address: 10.0.2.2 } }
     ports: ["443:443"]
+    sysctls: [net.ipv4.tcp_notsent_lowat=16384]
     restart: unless-stopped
 
   front0:

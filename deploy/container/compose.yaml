@@ -37,6 +37,8 @@ services:
       dockerfile: deploy/container/Dockerfile
     # The service derives its memory budget from this limit.
     mem_limit: 512m
+    # Otherwise, the kernel keeps megabytes for each client that stops reading, and counts them against that limit.
+    sysctls: [net.ipv4.tcp_notsent_lowat=16384]
     volumes: [discovery:/var/lib/quorate]
     ports: ["127.0.0.1:8087:8087", "127.0.0.1:8053:8053/udp"]
     restart: unless-stopped

@@ -50,6 +50,15 @@ test.each(["compose.yaml", "compose-ha.yaml"])("every container of %s rotates it
   for (const [, service] of readServices(file)) expect(service).toHaveProperty("logging.options.max-size");
 });
 
+test.each([
+  ["compose.yaml", "discovery"],
+  ["compose-ha.yaml", "front0"],
+])("%s limits the kernel's buffers of %s", (file, name) => {
+  expect(new Map(readServices(file)).get(name)).toHaveProperty("sysctls", [
+    "net.ipv4.tcp_notsent_lowat=16384",
+  ]);
+});
+
 test("compose.yaml forms a cluster of three members with a discovery token", async (context) => {
   const [lab] = openLab(context, namespaces.type === "missing" ? namespaces : quorateNode);
   const services = readServices("compose.yaml").map(([name, service], i) => ({
