@@ -5,16 +5,20 @@ import type { Tally } from "#test/support/lab/rig/measure.ts";
 import type { Victim } from "./attack.ts";
 import { ATTACKS, FLOODS } from "./catalog.ts";
 import { sendFlood } from "./floods/send-flood.ts";
+import { sendBurst } from "./public/bursts.ts";
 import { sendTactics } from "./public/send-tactics.ts";
 import { stopTraffic } from "./traffic.ts";
 
-/** Names an attack or a flood, or asks for all tactics of the attack on a public service. */
-export type AttackOrder = { readonly name: string; readonly victim: Victim } | "tactics";
+/** Names an attack or a flood, or asks for a burst or all tactics of the attack on a public service. */
+export type AttackOrder =
+  | { readonly name: string; readonly victim: Victim }
+  | { readonly burst: string }
+  | "tactics";
 
 export interface AttackResult {
   /** The responses to a flood. */
   readonly tally?: Tally;
-  /** A summary of the tactics' requests and responses. */
+  /** A summary of the requests and responses of a burst or the tactics. */
   readonly report?: string;
   /** The attacker's own CPU time, as a share of one core. */
   readonly cpuShare: number;
@@ -29,8 +33,8 @@ export interface Attacker {
 type ReadOutcome = () => Omit<AttackResult, "cpuShare">;
 
 async function startTraffic(order: AttackOrder): Promise<ReadOutcome> {
-  if (order === "tactics") {
-    const summarize = await sendTactics();
+  if (order === "tactics" || "burst" in order) {
+    const summarize = await (order === "tactics" ? sendTactics() : sendBurst(order.burst));
     return () => ({ report: summarize() });
   }
   const { name, victim } = order;

@@ -25,6 +25,12 @@ export class AttackerClient {
     count(this.outcomes, outcome);
   }
 
+  describeOutcomes(): string {
+    return Array.from(this.outcomes, ([outcome, times]) => `${outcome}: ${times}`)
+      .toSorted()
+      .join(", ");
+  }
+
   /**
    * Sends a request. Returns the start of the body, or undefined unless the status is 2xx.
    * @param route Such as `GET /about`.

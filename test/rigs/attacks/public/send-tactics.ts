@@ -55,10 +55,10 @@ export async function sendTactics(): Promise<() => string> {
 
   return () => {
     const megabytes = (readSentBytes(devices) - start.bytes) / getSeconds() / 1e6;
-    const rows = runs.map(({ name, peak, client }) => {
-      const outcomes = Array.from(client.outcomes, ([outcome, count]) => `${outcome}: ${count}`);
-      return `  ${name.padEnd(30)}${String(peak).padStart(6)} at once  ${outcomes.toSorted().join(", ")}`;
-    });
+    const rows = runs.map(
+      ({ name, peak, client }) =>
+        `  ${name.padEnd(30)}${String(peak).padStart(6)} at once  ${client.describeOutcomes()}`,
+    );
     return [`The attacker sent ${megabytes.toFixed(2)} MB/s.`, ...rows].join("\n");
   };
 }

@@ -29,6 +29,12 @@ export interface Site extends SiteOptions {
   readonly hub: Place;
   readonly attackerMachine: Machine;
   readonly service: Program;
+  /** Undefined with SQLite. */
+  readonly etcdStore: Program | undefined;
+  /** Requests a path as the operator. @throws Error unless the status is 2xx. */
+  get(path: string): Promise<string>;
+  /** Returns the kernel's memory for the buffers of the HTTPS connections, which only cgroup v2 counts. */
+  readSocketBytes(): Promise<number>;
   /** Runs `quorate` as the operator. */
   operate(...args: readonly string[]): Promise<string>;
   readStorage(): Promise<StorageUse>;
@@ -43,6 +49,8 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
   const { cert, key } = await authority.issue("discovery", [`DNS:${HOST}`]);
   const trust = ["SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "CURL_CA_BUNDLE"].map((name) => `${name}=${ca}`);
   const hub = await openHub(lab, trust, [`${CLIENT_ADDRESS} ${HOST}`]);
+  // The hosting guide sets this. It only applies to the hub's network namespace.
+  await lab.ok("sysctl", ["net.ipv4.tcp_notsent_lowat=16384"], { place: hub });
   const withNiceness = (niceness: number): Place => ({
     wrap: (command, args) => hub.wrap("nice", [`-n${niceness}`, command, ...args]),
   });
@@ -57,9 +65,11 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--key-file=${key}`,
     `--storage-limit=${options.storageLimit}`,
   ];
+  let etcdStore: Program | undefined;
   if (options.store === "etcd") {
     const storeFlags = [`--data-dir=${join(lab.dir, "store")}`, "--auto-compaction-retention=1m"];
-    await lab.start("store", etcd.etcd, storeFlags, { place }).waitForOutput(READY);
+    etcdStore = lab.start("store", etcd.etcd, storeFlags, { place });
+    await etcdStore.waitForOutput(READY);
     flags.push("--store=etcd", "--store-endpoints=http://127.0.0.1:2379");
   }
   const data = join(lab.dir, "service");
@@ -78,6 +88,12 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     hub,
     attackerMachine,
     service,
+    etcdStore,
+    get,
+    async readSocketBytes() {
+      const sockets = await lab.ok("ss", ["--tcp", "--memory", "--numeric", "sport", "443"], { place: hub });
+      return [...sockets.matchAll(/[(,][rw](\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
+    },
     operate: (...args) =>
       lab.ok(QUORATE, [...args, `--server=${LOCAL_URL}`, `--access-key-file=${keyFile}`], { place: hub }),
     readStorage: async () => JSON.parse(await get("/admin/storage?limit=1000")) as StorageUse,

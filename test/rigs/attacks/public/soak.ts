@@ -7,6 +7,7 @@ import type { NetworkUse } from "#discovery-api/messages/admin-api.ts";
 import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { UsageError } from "#lib/errors.ts";
 import { type EtcdBinaries, etcd35, etcd36, etcd37, requireBoth } from "#test/support/lab/binaries.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
 import { Lab } from "#test/support/lab/lab.ts";
 import { computeMedian, summarizeLatency } from "#test/support/lab/rig/measure.ts";
@@ -15,6 +16,7 @@ import { formatSeconds, pause, startEvery } from "#test/support/lab/rig/time.ts"
 import type { DelayLimits } from "../attack.ts";
 import { AttackRunner, listDelays } from "../runner.ts";
 import { isAttackerNetwork, SERVICE_FILES_MAX } from "./addresses.ts";
+import { BURSTS } from "./bursts.ts";
 import { openSite, type Site, type SiteOptions } from "./site.ts";
 import { type Bootstrap, Users } from "./users.ts";
 
@@ -28,6 +30,8 @@ const REPLACEMENT_INTERVAL_MS = 30_000;
 /** The control's users start this much later, so that their work falls between that of the other users. */
 const CONTROL_OFFSET_MS = 15_000;
 const QUIET_MS_MAX = 60_000;
+/** Longer than a front end needs to notice an outage, after which it rejects requests at once. */
+const FROZEN_MS = 10_000;
 /** How much longer than its base line a boot or a replacement may take. */
 const LIMITS: DelayLimits = { medianRatio: 1, extraMedianMs: 2000, extraWorstMs: 2000 };
 /**
@@ -99,6 +103,9 @@ class PublicSoak {
     const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
 
     const { attackerMachine, service } = this.#site;
+    for (const [name, { freezesStore = false }] of Object.entries(BURSTS))
+      await this.#runBurst(name, freezesStore);
+    const earlierEvictions = await this.#site.readMetric("quorate_memory_evictions_total");
     const runner = new AttackRunner(this.#lab, attackerMachine);
     const { attacked, report, cpuShare, peakBytes } = await runner.run("tactics", [service], () => {
       console.log("The attack has begun.");
@@ -111,7 +118,7 @@ class PublicSoak {
     console.log(`${report}\nIt used ${Math.round(100 * cpuShare)} % of a core.`);
 
     this.#compare(quiet, ...attacked);
-    await this.#describeMemory(peakBytes);
+    await this.#describeMemory(peakBytes, earlierEvictions);
     if (service.running) {
       await this.#describeService();
       await this.#cleanUp();
@@ -123,6 +130,43 @@ class PublicSoak {
   #fail(failure: string): void {
     this.#failures++;
     console.log(`FAILED: ${failure}`);
+  }
+
+  /** Boots a cluster with each protocol as soon as a burst strikes, from networks that have no credit left. */
+  async #runBurst(name: string, freezesStore: boolean): Promise<void> {
+    const { attackerMachine, service, memoryLimit } = this.#site;
+    const machines = await Promise.all(this.#bootstraps.map(() => this.#users.plugInMachine()));
+    await this.#users.spendCredit(machines);
+    const boot = async (bootstrap: Bootstrap, at: number): Promise<void> => {
+      try {
+        const tookMs = await this.#users.boot(bootstrap, { machine: machines[at] });
+        console.log(`  the ${bootstrap.protocol} boot took ${formatSeconds(tookMs)}`);
+      } catch (error) {
+        this.#fail(`the ${bootstrap.protocol} boot: ${inspect(error)}`);
+      }
+    };
+    console.log(`The attacker sends ${name}.`);
+    const runner = new AttackRunner(this.#lab, attackerMachine);
+    const { attacked, peakBytes, report } = await runner.run({ burst: name }, [service], async () => {
+      if (freezesStore) await this.#freezeStore();
+      return Promise.all([this.#site.readSocketBytes(), ...this.#bootstraps.map(boot)]);
+    });
+    await runner.close();
+    const [socketBytes] = attacked;
+    console.log(
+      `  ${formatBinarySize(peakBytes)} resident at most, and ${formatBinarySize(socketBytes)} in sockets; ${report}`,
+    );
+    ok(service.running, `the service has ended\n${service.tail()}`);
+    if (memoryLimit > 0 && peakBytes + socketBytes > memoryLimit * 1024 * 1024)
+      this.#fail("together with its sockets, the service exceeded its memory limit");
+  }
+
+  async #freezeStore(): Promise<void> {
+    const { etcdStore, service } = this.#site;
+    etcdStore?.kill("SIGSTOP");
+    await pause(FROZEN_MS);
+    etcdStore?.kill("SIGCONT");
+    if (service.running) await eventually("the service is ready again", () => this.#site.get("/readyz"));
   }
 
   /** Boots clusters and replaces members, each at its own interval. */
@@ -193,7 +237,7 @@ class PublicSoak {
   }
 
   /** The cgroup's own peak would say nothing, because it includes the page cache, which the kernel can reclaim. */
-  async #describeMemory(peakBytes: number): Promise<void> {
+  async #describeMemory(peakBytes: number, earlierEvictions: number): Promise<void> {
     const { service, memoryLimit } = this.#site;
     const isKilled = this.#site.wasKilled();
     console.log(
@@ -203,7 +247,7 @@ class PublicSoak {
       this.#fail(isKilled ? "the service ran out of memory" : `the service has ended\n${service.tail()}`);
       return;
     }
-    const evictions = await this.#site.readMetric("quorate_memory_evictions_total");
+    const evictions = (await this.#site.readMetric("quorate_memory_evictions_total")) - earlierEvictions;
     console.log(`It closed ${evictions} connections to stay within its memory budget.`);
     const guardResets = await this.#site.readMetric("quorate_memory_guard_resets_total");
     if (guardResets > 0) this.#fail(`the memory guard had to act ${guardResets} times`);
@@ -232,7 +276,10 @@ class PublicSoak {
     const output = await this.#site.operate(...purge.split(" "));
     console.log(`quorate ${purge}\n  ${output.split("\n").at(-1)}`);
     await this.#users.checkTokens();
-    await Promise.all([this.#users.boot(this.#bootstraps[0], unusedUrl), this.#users.replaceMember()]);
+    await Promise.all([
+      this.#users.boot(this.#bootstraps[0], { url: unusedUrl }),
+      this.#users.replaceMember(),
+    ]);
     console.log("The users' tokens and the signed cluster still work.");
 
     const beforeBytes = sumAttackerBytes(networks);

@@ -44,18 +44,32 @@ export class Users {
     return this.#curl(place, `${SERVICE_URL}/new?size=3`);
   }
 
-  /**
-   * Boots three members in a network that the service has not seen yet, and looks them up in DNS.
-   * @param givenUrl A token to use instead of a new one. @returns the milliseconds that this took.
-   */
-  async boot({ protocol, etcd }: Bootstrap, givenUrl?: string): Promise<number> {
+  /** Returns a machine in a network that the service has not seen yet. `boot` unplugs it. */
+  async plugInMachine(): Promise<Machine> {
     const number = this.#bootCount++;
-    const place = new Machine(this.#lab, `boot${number}`, `10.0.${2 + (number % NUMBERS)}.1`, this.#hub);
-    await place.plugIn();
+    const machine = new Machine(this.#lab, `boot${number}`, `10.0.${2 + (number % NUMBERS)}.1`, this.#hub);
+    await machine.plugIn();
+    return machine;
+  }
+
+  /** Makes the machines' networks regular users, which have spent the credit that the scheduler gives a newcomer. */
+  async spendCredit(machines: readonly Machine[]): Promise<void> {
+    await Promise.all(machines.map((machine) => this.#curl(machine, `${SERVICE_URL}/readyz?[1-5000]`)));
+  }
+
+  /**
+   * Boots three members, and looks them up in DNS.
+   * @param given A token and a machine to use instead of new ones. @returns the milliseconds that this took.
+   */
+  async boot(
+    { protocol, etcd }: Bootstrap,
+    given: { url?: string; machine?: Machine | undefined } = {},
+  ): Promise<number> {
+    const place = given.machine ?? (await this.plugInMachine());
     const members: Member[] = [];
     try {
       const startMs = performance.now();
-      const url = givenUrl ?? (await this.createToken(place));
+      const url = given.url ?? (await this.createToken(place));
       const v3 = [
         `--discovery-token=${new URL(url).pathname.slice(1)}`,
         `--discovery-endpoints=${SERVICE_URL}:443`,
