@@ -18,6 +18,7 @@ import { startForwardProxy } from "#test/support/lab/forward-proxy.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { namespaces, openNamespace } from "#test/support/lab/namespace.ts";
+import { ProgramClock } from "#test/support/lab/program-clock.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -169,10 +170,15 @@ describe.concurrent.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, f
 
   test("exits with an explanation when the token expires, whether it was waiting or starts later", async (context) => {
     const [lab, etcd] = openLab(context, found);
-    const service = await Quorate.start(lab, { flags: ["--token-ttl", "8s", "--gc-interval", "1s"] });
+    const clock = new ProgramClock(lab);
+    const service = await Quorate.start(lab, {
+      env: clock.env,
+      flags: ["--token-ttl", "8s", "--gc-interval", "1s"],
+    });
     const flags = ["-discovery", await service.newToken("size=3")];
     const waiting = await startMember(lab, etcd, { name: "waiting", flags });
     await waiting.program.waitForOutput(WAITING);
+    clock.advance(8000);
     const expired = /100: Key not found \(.*expired.*\) \[\d+\]/;
     expect(await waitForFailure(waiting)).toMatch(expired);
     const late = await startMember(lab, etcd, { name: "late", flags });

@@ -15,6 +15,7 @@ export interface QuorateOptions {
   /** Another version of quorate. */
   readonly binary?: string;
   readonly flags?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
   readonly place?: Place;
   /** `127.0.0.1`, or the address that its clients see. */
   readonly host?: string;
@@ -125,10 +126,10 @@ export class Quorate {
   #start(): Program {
     const data = join(this.#lab.dir, this.#registry);
     const args = ["serve", "--listen-http", this.url, "--listen-dns", this.dns, ...getStoreFlags(data)];
-    const { binary = QUORATE, flags = [], place, tls } = this.#options;
+    const { binary = QUORATE, flags = [], env = {}, place, tls } = this.#options;
     args.push(...flags);
     if (tls !== undefined) args.push("--cert-file", tls.cert, "--key-file", tls.key);
-    return this.#lab.start("quorate", binary, args, { place });
+    return this.#lab.start("quorate", binary, args, { place, env });
   }
 }
 

@@ -3,13 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
-import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import { ProgramClock } from "#test/support/lab/program-clock.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 const ZONE = "discovery.internal";
-const TTL = "--token-ttl=5s";
+const TTL_MS = 5000;
+const TTL = `--token-ttl=${TTL_MS}ms`;
 
 function query(lab: Lab, server: string, ...question: readonly string[]): Promise<string> {
   const [host, port = ""] = server.split(":");
@@ -24,12 +25,9 @@ async function createToken(service: Quorate): Promise<{ url: string; domain: str
   return { url, domain: await service.fetchDomain(url) };
 }
 
-async function waitForExpiry(url: string): Promise<void> {
-  await eventually("the token has expired", async () => {
-    const response = await fetch(url);
-    await response.body?.cancel();
-    return response.ok ? undefined : true;
-  });
+async function expire(clock: ProgramClock, url: string): Promise<void> {
+  clock.advance(TTL_MS);
+  expect(await (await fetch(url)).text()).toContain("expired");
 }
 
 test.for([
@@ -38,7 +36,8 @@ test.for([
 ] as const)("in %s, cached names end as soon as their token expires", async ([, flags], context) => {
   const [lab] = openLab(context, findProgram("dig"));
   const dns = `127.0.0.1:${await getFreePort()}`;
-  const service = await Quorate.start(lab, { dns, flags: [TTL, ...flags] });
+  const clock = new ProgramClock(lab);
+  const service = await Quorate.start(lab, { env: clock.env, dns, flags: [TTL, ...flags] });
   const { url, domain } = await createToken(service);
   const listStatuses = async (name: string, type: string): Promise<string[] | null> => {
     const answers = await query(lab, dns, name, type, "+notcp", name, type, "+tcp");
@@ -47,7 +46,7 @@ test.for([
   expect(await listStatuses(`_etcd-server._tcp.${domain}`, "SRV")).toEqual(["NOERROR", "NOERROR"]);
   expect(await listStatuses(domain, "A")).toEqual(["NOERROR", "NOERROR"]);
 
-  await waitForExpiry(url);
+  await expire(clock, url);
   expect(await listStatuses(`_etcd-server._tcp.${domain}`, "SRV")).toEqual(["NXDOMAIN", "NXDOMAIN"]);
   expect(await listStatuses(domain, "A")).toEqual(["NXDOMAIN", "NXDOMAIN"]);
   // No answer is cached for this question, but the token's records are.
@@ -58,7 +57,8 @@ test("a secondary drops a token's names when the token expires", async (context)
   const [lab, [named]] = openLab(context, requireBoth(findProgram("named"), findProgram("dig")));
   const port = await getFreePort();
   const secondary = `127.0.0.1:${port}`;
-  const service = await Quorate.start(lab, { flags: [TTL, `--dns-secondary=${secondary}`] });
+  const clock = new ProgramClock(lab);
+  const service = await Quorate.start(lab, { env: clock.env, flags: [TTL, `--dns-secondary=${secondary}`] });
   const config = join(lab.dir, "named.conf");
   writeFileSync(
     config,
@@ -70,10 +70,10 @@ zone "${ZONE}" { type secondary; primaries { ${service.dns.replace(":", " port "
   await lab.start("named", named, ["-g", "-c", config]).waitForOutput(/transferred serial/);
   const { url, domain } = await createToken(service);
   const querySecondary = (): Promise<string> => query(lab, secondary, `_etcd-server._tcp.${domain}`, "SRV");
-  const polling = { interval: 200, timeout: 30_000 };
+  const polling = { interval: 200 };
   await expect.poll(querySecondary, polling).toContain("0 0 2380");
 
-  await waitForExpiry(url);
+  await expire(clock, url);
   await expect.poll(querySecondary, polling).toContain("status: NXDOMAIN");
   expect(await query(lab, service.dns, ZONE, "AXFR")).not.toContain(domain);
   // The secondary chooses the TTL of its negative answers itself, from the SOA record.

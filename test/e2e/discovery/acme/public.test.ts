@@ -15,11 +15,13 @@ import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
+import type { Program } from "#test/support/lab/program.ts";
+import { ProgramClock } from "#test/support/lab/program-clock.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { startRecordingProxy } from "#test/support/recording-proxy.ts";
 
 const pebble = findProgram("pebble");
-const OBTAINED = /obtained a certificate/;
+const OBTAINED = /\{.*obtained a certificate.*\}/;
 const FAILED = /\{.*cannot obtain a certificate.*\}/;
 
 /** Prepares the ports and the directory's certificate of a CA, and the command of a service that uses it. */
@@ -77,7 +79,16 @@ async function prepare(lab: Lab, caHost = "localhost") {
 
 const parseLogLine = ([line]: RegExpExecArray) => JSON.parse(line) as Record<string, string>;
 
-test.concurrent("etcd boots over the ACME certificate with v2 and gRPC, and a restart keeps the keys", async (context) => {
+/** Moves the clock to the time at which the first certificate is due, and waits for the next certificate. */
+async function renew(service: Program, clock: ProgramClock): Promise<Record<string, string>> {
+  const { "renew-at": renewAt = "" } = parseLogLine(await service.waitForOutput(OBTAINED));
+  const mark = service.mark();
+  // The log rounds the time down.
+  clock.set(Date.parse(renewAt) + 1);
+  return parseLogLine(await service.waitForOutput(OBTAINED, mark));
+}
+
+test.concurrent("--public gets a certificate from --acme-directory, etcd boots over it with v2 and gRPC, and a restart keeps the keys", async (context) => {
   const newest = etcd37.type === "found" ? etcd37 : quorateNode;
   const [lab, [, [v2, v3]]] = openLab(context, requireBoth(pebble, requireBoth(etcd35, newest)));
   const site = await prepare(lab);
@@ -114,19 +125,16 @@ test.concurrent("a short-lived certificate is renewed without a restart, and sta
   const [lab] = openLab(context, pebble);
   const site = await prepare(lab);
   const ca = await site.startPebble({ certificateValidityPeriod: 5 });
-  const service = site.serve();
+  const clock = new ProgramClock(lab);
+  const service = site.serve({ SSL_CERT_FILE: site.caFile, ...clock.env });
   await service.waitForOutput(OBTAINED);
   const first = await site.serial();
-  await service.waitForOutput(OBTAINED, service.mark());
-  const beforeStop = service.mark();
+  const { "not-after": notAfter = "" } = await renew(service, clock);
   await ca.stop();
   const renewed = await site.serial();
   expect(renewed).not.toBe(first);
-  // A renewal that the stop interrupts fails with another error first.
-  const refused = await service.waitForOutput(
-    /\{.*cannot obtain a certificate.*connection refused.*\}/,
-    beforeStop,
-  );
+  clock.set(Date.parse(notAfter) - 1);
+  const refused = await service.waitForOutput(FAILED);
   expect(parseLogLine(refused)).toMatchObject({
     msg: "cannot obtain a certificate; the old one stays in use",
     error: expect.stringContaining("connection refused; check --acme-directory"),
@@ -175,13 +183,15 @@ test("the service reaches its CA through a proxy with a password", async (contex
 const HMAC_KEY = "q3Zt-8mKx_1VbN7cR0yLw5HdJ2sUe9AfGi4oPnT6XkE";
 const WITH_BINDING = { externalAccountBindingRequired: true, externalAccountMACKeys: { customer: HMAC_KEY } };
 
-test.concurrent("a CA that requires external account binding issues and renews the certificate", async (context) => {
+test.concurrent("a CA that requires --acme-eab-kid and --acme-eab-hmac-key-file issues and renews the certificate", async (context) => {
   const [lab] = openLab(context, pebble);
   const site = await prepare(lab);
   await site.startPebble({ ...WITH_BINDING, certificateValidityPeriod: 5 });
   const file = join(lab.dir, "hmac.key");
   writeFileSync(file, `${HMAC_KEY}\n`);
+  const clock = new ProgramClock(lab);
   const service = site.serve({
+    ...clock.env,
     SSL_CERT_FILE: site.caFile,
     QUORATE_ACME_EAB_KID: "customer",
     QUORATE_ACME_EAB_HMAC_KEY_FILE: file,
@@ -189,7 +199,7 @@ test.concurrent("a CA that requires external account binding issues and renews t
   await service.waitForOutput(OBTAINED);
   // The renewal must not depend on the binding, which a CA may accept only once.
   writeFileSync(file, "spent");
-  await expect(service.waitForOutput(OBTAINED, service.mark())).resolves.toBeDefined();
+  await expect(renew(service, clock)).resolves.toMatchObject({ host: "localhost" });
 });
 
 test.concurrent.for([
