@@ -4,15 +4,16 @@ import { NODE_STATES } from "./coverage.ts";
 import { runNodeSeed } from "./run.ts";
 
 /** A slice of what `npm run sim` runs. The rarest state, a member that applies its own removal, occurs about once in 40 seeds. */
-const SEEDS = 200;
+const SEEDS = Array.from({ length: 200 }, (_, at) => at + 1);
+const report = new Report(NODE_STATES);
 
-test(`${SEEDS} node simulations have no violation, and cover every fault and state`, () => {
-  const report = new Report(NODE_STATES);
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const outcome = runNodeSeed(seed);
-    expect(outcome.failure, `replay: npm run sim -- --of nodes --seed ${seed} --trace`).toBeUndefined();
-    report.add(outcome);
-  }
+test.each(SEEDS)("the node simulation of seed %i has no violation", (seed) => {
+  const outcome = runNodeSeed(seed);
+  expect(outcome.failure, `replay: npm run sim -- --of nodes --seed ${seed} --trace`).toBeUndefined();
+  report.add(outcome);
+});
+
+test("the node simulations above cover every fault and state", () => {
   const counts = { ...report.faults.counts, ...report.states.counts };
   expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
 });

@@ -4,15 +4,16 @@ import { STATES } from "./coverage.ts";
 import { runSeed } from "./run.ts";
 
 /** A slice of what `npm run sim` runs. */
-const SEEDS = 1000;
+const SEEDS = Array.from({ length: 1000 }, (_, at) => at + 1);
+const report = new Report(STATES);
 
-test(`${SEEDS} Raft simulations have no violation, and cover every fault and state`, () => {
-  const report = new Report(STATES);
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const outcome = runSeed(seed);
-    expect(outcome.failure, `replay: npm run sim -- --seed ${seed} --trace`).toBeUndefined();
-    report.add(outcome);
-  }
+test.each(SEEDS)("the Raft simulation of seed %i has no violation", (seed) => {
+  const outcome = runSeed(seed);
+  expect(outcome.failure, `replay: npm run sim -- --seed ${seed} --trace`).toBeUndefined();
+  report.add(outcome);
+});
+
+test("the Raft simulations above cover every fault and state", () => {
   const counts = { ...report.faults.counts, ...report.states.counts };
   expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
 });

@@ -4,17 +4,16 @@ import { runRegistrySeed } from "./run.ts";
 import { REGISTRY_FAULTS, REGISTRY_STATES } from "./world.ts";
 
 /** A slice of what `npm run sim` runs. */
-const SEEDS = 60;
+const SEEDS = Array.from({ length: 60 }, (_, at) => at + 1);
+const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);
 
-test(`${SEEDS} registry simulations have no violation, and cover every fault and state`, {
-  timeout: 300_000,
-}, async () => {
-  const report = new Report(REGISTRY_STATES, REGISTRY_FAULTS);
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const outcome = await runRegistrySeed(seed);
-    expect(outcome.failure, `replay: npm run sim -- --of registry --seed ${seed} --trace`).toBeUndefined();
-    report.add(outcome);
-  }
+test.each(SEEDS)("the registry simulation of seed %i has no violation", async (seed) => {
+  const outcome = await runRegistrySeed(seed);
+  expect(outcome.failure, `replay: npm run sim -- --of registry --seed ${seed} --trace`).toBeUndefined();
+  report.add(outcome);
+});
+
+test("the registry simulations above cover every fault and state", () => {
   const counts = { ...report.faults.counts, ...report.states.counts };
   expect(Object.entries(counts).filter(([, count]) => count === 0)).toEqual([]);
 });

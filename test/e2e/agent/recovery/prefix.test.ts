@@ -10,7 +10,7 @@ import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { type ClientVariables, Fleet } from "#test/support/lab/fleet/fleet.ts";
 import { expectExit } from "#test/support/lab/fleet/operator.ts";
-import { openLab } from "#test/support/lab/lab.ts";
+import { type Finished, openLab } from "#test/support/lab/lab.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 
 const KEYS = 100_000;
@@ -68,6 +68,12 @@ async function fill(client: Etcd3): Promise<void> {
   }
 }
 
+/** Runs a command without the lab's time limit, because its work on this many keys takes as long as the machine needs. */
+async function runToEnd(fleet: Fleet, ...args: readonly string[]): Promise<Finished> {
+  const command = fleet.startCommand(...args);
+  return { ...(await command.exited), output: command.output };
+}
+
 test.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.7", "quorate node"))(
   "a prefix that was deleted during a rolling restart comes back, while a client holds a lock and writes: %s",
   { timeout: 600_000 },
@@ -92,19 +98,19 @@ test.for(selectPrograms("etcd 3.5", "etcd 3.4", "etcd 3.7", "quorate node"))(
     expect(await fleet.etcdctl(back, "del", "--prefix", "/app/")).toBe(`${KEYS + 2}`);
     expectExit({ ...(await restart.exited), output: restart.output }, 0, /Done/);
     expect((await stopBackground()).written).toBeGreaterThan(0);
-    await fleet.succeed("backup now");
+    expect(await runToEnd(fleet, "backup", "now")).toMatchObject({ code: 0 });
 
     const holder = lab.start("lock", kind.etcdctl, ["lock", "/app/lock"], { env: variables });
     const [lockKey] = await holder.waitForOutput(/\/app\/lock\/\w+/);
     const processes = hosts.map(({ program }) => program.children[0]);
     const stopWriting = keepWriting(variables);
-    const byTime = fleet.startCommand("restore", "--prefix=/app/", `--time=${time}`, "--yes");
+    const byTime = await runToEnd(fleet, "restore", "--prefix=/app/", `--time=${time}`, "--yes");
     expectExit(
-      { ...(await byTime.exited), output: byTime.output },
+      byTime,
       0,
       new RegExp(`lease then or now: 1 key \\("/app/session"\\).*Done: restored ${KEYS} keys`, "s"),
     );
-    const byRevision = await fleet.operate("restore", "--prefix=/app/", `--revision=${revision}`, "--yes");
+    const byRevision = await runToEnd(fleet, "restore", "--prefix=/app/", `--revision=${revision}`, "--yes");
     expectExit(byRevision, 0, new RegExp(`"/app/last".*Unchanged: ${KEYS} keys.*Done: restored 1 key`, "s"));
     const { written, failures } = await stopWriting();
     expect(failures).toEqual([]);

@@ -9,14 +9,15 @@ const SEEDS = [
   ...Array.from({ length: 299 }, (_, at) => at + 1),
   ...Array.from({ length: 30 }, (_, at) => 400 + 300 * at),
 ];
+const report = new Report(AGENT_STATES, AGENT_FAULTS);
 
-test(`${SEEDS.length} simulated clusters meet every fault and every obstacle without a violation`, async () => {
-  const report = new Report(AGENT_STATES, AGENT_FAULTS);
-  for (const seed of SEEDS) {
-    const outcome = await runAgentSeed(seed);
-    expect(outcome.failure, `replay: npm run sim -- --of agent --seed ${seed} --trace`).toBeUndefined();
-    report.add(outcome);
-  }
+test.each(SEEDS)("the cluster simulation of seed %i has no violation", async (seed) => {
+  const outcome = await runAgentSeed(seed);
+  expect(outcome.failure, `replay: npm run sim -- --of agent --seed ${seed} --trace`).toBeUndefined();
+  report.add(outcome);
+});
+
+test("the cluster simulations above cover every fault and state", () => {
   const counts = Object.entries({ ...report.faults.counts, ...report.states.counts });
   // Every state must be reached, except for excuses and for endings other than a healed cluster, which are meant to be
   // rare.
