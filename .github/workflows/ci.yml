@@ -18,8 +18,8 @@ jobs:
     runs-on: ubuntu-24.04
     # The tests need Debian 12's packages, and root to create namespaces.
     container: { image: "node:26-bookworm", options: --privileged --init }
-    # .ci/run takes up to 20 minutes on two cores.
-    timeout-minutes: 30
+    # .ci/run takes up to 50 minutes on two cores.
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 }
