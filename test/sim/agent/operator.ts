@@ -47,6 +47,7 @@ interface LeaveFlags {
 }
 
 interface RestartFlags extends Partial<RestartRequest> {
+  readonly minReadyMs?: number;
   readonly timeoutMs?: number;
 }
 
@@ -178,6 +179,7 @@ export class Operator implements Computer {
   /** `quorate restart --yes` */
   async restart({
     timeoutMs = 60_000,
+    minReadyMs = 2000,
     ...request
   }: RestartFlags = {}): Promise<Omit<CommandResult, "decision">> {
     const world = this.#world;
@@ -196,7 +198,7 @@ export class Operator implements Computer {
           readHints: () => readAllHints(agents),
           addresses: agents.addresses,
           timeoutMs,
-          minReadyMs: 2000,
+          minReadyMs,
           confirmPlan: () => Promise.resolve(),
           random: () => world.random.below(1000) / 1000,
         },

@@ -48,6 +48,28 @@ test(
   }),
 );
 
+test.for([
+  ["is slow to come back", 0],
+  ["is cut off for a while after its return", 15],
+] as const)(
+  "a machine that %s must be healthy for all of --min-ready before the next one stops",
+  ([, seconds]) =>
+    scenario(async ({ world, operator, m2, m3, wait }) => {
+      const minReadyMs = 30_000;
+      const [first, next] = [m2.member, m3.member];
+      const restarting = operator.restart({ minReadyMs, timeoutMs: 120_000 });
+      expect(await world.waitFor(() => m2.member !== first, 60_000)).toBe(true);
+      await wait(seconds);
+      const heal = world.network.block((from, to) => from === m2 || to === m2);
+      await wait(12);
+      heal();
+      const healedAtMs = world.time.now;
+      expect(await world.waitFor(() => m3.member !== next, 2 * minReadyMs)).toBe(true);
+      expect(world.time.now - healedAtMs).toBeGreaterThanOrEqual(minReadyMs);
+      expect((await restarting).error).toBeUndefined();
+    })(),
+);
+
 test(
   "a revocation that has missed a machine fails the command, unless that was only meant for one machine",
   scenario(async ({ world, operator, m3 }) => {
