@@ -48,6 +48,7 @@ export interface HarnessOptions {
 
 export interface Harness {
   readonly app: App;
+  readonly services: HttpServices;
   /** Identifies the registry (see test-store.ts). */
   readonly folder: string;
   readonly registry: Registry;
@@ -116,6 +117,7 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
   });
   return {
     app,
+    services,
     folder,
     registry,
     discovery,

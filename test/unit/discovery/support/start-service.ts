@@ -1,4 +1,6 @@
 /** Starts the whole service from its flags, in the test's own process. */
+
+import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
@@ -11,7 +13,7 @@ import { silentLogger } from "#lib/log/logger.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveV3 } from "#test/unit/node/api/v3/support/serve.ts";
 
-const ADMIN_KEY = "admin-secret-0123456789";
+export const ADMIN_KEY = "admin-secret-0123456789";
 
 export function writeSecretFile(content: string): string {
   const file = join(createTemporaryFolder(), "secret");
@@ -31,8 +33,11 @@ export async function startService(flags: readonly string[] = [], consoleOptions
   const service = await startServing(options, silentLogger, consoleOptions);
   onTestFinished(() => service.close());
   const [url = ""] = service.httpAddresses;
+  const resolver = new Resolver();
+  resolver.setServers(service.dnsAddresses);
   return {
     url,
+    resolver,
     urls: service.httpAddresses,
     dns: { host: "127.0.0.1", port: Number(service.dnsAddresses[0]?.split(":")[1]) },
     data: options.data,
