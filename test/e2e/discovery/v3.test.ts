@@ -163,7 +163,7 @@ describe.concurrent("v3 discovery through quorate serve", () => {
     expect(fourth.program.output).toContain("used a discovery URL (v2)");
   });
 
-  test("works over TLS, and requires a client certificate when configured to", async (context) => {
+  test("works over TLS with --discovery-cacert, and presents --discovery-cert with --discovery-key", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const authority = await makeAuthority(lab);
     const tls = { ...(await authority.issue("service", ["IP:127.0.0.1"])), ca: authority.ca };
@@ -202,7 +202,7 @@ describe.runIf(STORE === "sqlite").concurrent("v3 discovery through another serv
     expect(log).toContain(IGNORED);
   });
 
-  test("works with a real etcd with auth, and a wrong password stops the node at once", async (context) => {
+  test("logs in to a real etcd as --discovery-user, and a wrong --discovery-password stops the node at once", async (context) => {
     const [lab, [etcd, node]] = openLab(context, needed);
     const registry = await startSingleMember(lab, etcd, "registry");
     const ctl = async (...args: readonly string[]): Promise<string> =>

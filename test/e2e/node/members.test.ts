@@ -74,7 +74,7 @@ test("a member moves to another address with its data", async (context) => {
   );
 });
 
-test("a cluster that has lost its majority is rebuilt from one data directory", async (context) => {
+test("a cluster that has lost its majority is rebuilt from one data directory with --force-new-cluster", async (context) => {
   const [lab, node] = openLab(context, quorateNode);
   const cluster = await Cluster.found(lab, [node, node, node]);
   const [first, second, third] = cluster.members;

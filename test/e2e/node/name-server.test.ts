@@ -13,6 +13,7 @@ import {
   etcdctl,
   type Member,
   PROXY_READY,
+  READY,
   startMember,
   startSingleMember,
   waitUntilHealthy,
@@ -26,10 +27,11 @@ import { getFreePort } from "#test/support/ports.ts";
 const ALL = requireBoth(requireBoth(etcd34, etcd35), pinQuorateTo("3.4"));
 
 /** Lists members at 127.0.0.1, which the service publishes as `mN.a.test`. */
-async function createDnsToken(lab: Lab, scheme: "http" | "https", size: number) {
+async function createDnsToken(lab: Lab, scheme: "http" | "https", size: number, srvName?: string) {
   const service = await Quorate.start(lab, { flags: ["--dns-allow-domain=a.test"] });
   const ports = await Promise.all(Array.from({ length: size }, () => getFreePort()));
   const listed = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
+  if (srvName !== undefined) listed.push(`srv-name=${srvName}`);
   const domain = await service.fetchDomain(
     await service.newToken(`size=${size}&domain=a.test&${listed.join("&")}`),
   );
@@ -89,6 +91,26 @@ test.concurrent.for(selectRows(["https"], ["http"]))(
       expect(await etcdctl(lab, newer, [clientUrl], "3", "get", "--print-value-only", "greeting")).toBe(
         "hello",
       );
+  },
+);
+
+test.for(["a node", "etcd under quorate join"])(
+  "%s asks --name-server for the records of --discovery-srv with the suffix --discovery-srv-name",
+  async (program, context) => {
+    const [lab, [[, etcd], node]] = openLab(context, ALL);
+    const kind = program === "a node" ? node : etcd;
+    const { start } = await createDnsToken(lab, "http", 1, "blue");
+    // The service also publishes the records without a suffix, so only a wrong suffix shows that the flag is used.
+    const { program: lost } = await start(kind, 0, ["--discovery-srv-name=green"]);
+    const [outcome] = await lost.waitForOutput(new RegExp(`_etcd-server-green|${READY.source}`));
+    expect(outcome).toBe("_etcd-server-green");
+    await lost.stop();
+
+    const member = await start(kind, 0, ["--discovery-srv-name=blue"]);
+    await waitUntilReady([member]);
+    expect(await (await fetch(`${member.clientUrl}/v2/members`)).json()).toMatchObject({
+      members: [{ name: "m0", peerURLs: [member.peerUrl] }],
+    });
   },
 );
 

@@ -64,7 +64,7 @@ test("many networks cannot fill a small store, and a compaction frees their hist
   });
 });
 
-test("front ends agree, delete expired tokens, and report a store that is down or full", async (context) => {
+test("front ends agree, delete expired tokens every --gc-interval, and report a store that is down or full", async (context) => {
   const [lab, etcd] = openLab(context, etcd34);
   const store = await startMember(lab, etcd, { name: "store", flags: ["--quota-backend-bytes=1000000"] });
   await store.program.waitForOutput(READY);

@@ -130,7 +130,7 @@ test.concurrent.for(STORES)("the store can be %s with mutual TLS and auth", asyn
   expect(await isHeld()).toBe(false);
 });
 
-test("the service follows the SRV records when the store moves to another port", async (context) => {
+test("the service follows the records of --store-srv when the store moves to another port", async (context) => {
   const [lab, [[etcd, dnsmasq]]] = openLab(
     context,
     requireBoth(requireBoth(etcd35, findProgram("dnsmasq")), namespaces),

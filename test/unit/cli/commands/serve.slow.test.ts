@@ -99,7 +99,7 @@ test("serve exits after it has stopped, even if background work has not finished
   expect(await exited).toBe(0);
 });
 
-test("serve ends its long polls cleanly on shutdown, and keeps its registrations across a restart", async () => {
+test("serve ends its long polls cleanly on shutdown, and finds its registrations in --data-dir after a restart", async () => {
   const data = folder();
   const first = await start(data);
   const token = new URL(await (await fetch(`${first.url}/new?size=2`)).text()).pathname;
@@ -117,6 +117,8 @@ test("serve ends its long polls cleanly on shutdown, and keeps its registrations
   const again = await openWire(second.port);
   again.write(`GET ${token}?recursive=true&wait=true&waitIndex=3 HTTP/1.1\r\nHost: q\r\n\r\n`);
   expect(await again.waitFor(/\}$/)).toContain('"value":"m1=http://10.0.0.1:2380"');
+  const elsewhere = await start(folder());
+  expect((await fetch(elsewhere.url + token)).status).toBe(404);
 });
 
 test("a second signal stops serve at once", async () => {
@@ -206,6 +208,17 @@ test("serve logs a warning for an unknown QUORATE_ variable", async () => {
       msg: "ignoring unknown variable QUORATE_DNS_ZONES; did you mean QUORATE_DNS_ZONE?",
     }),
   ]);
+});
+
+test("the log follows --log-level and --log-format", async () => {
+  const env = { QUORATE_DNS_ZONES: "example.com" };
+  const findWarning = async (flag: string) => {
+    const { stderr } = await quorate(["serve", "--data-dir=/dev/null/data", flag], { env });
+    return stderr.split("\n").find((line) => line.includes("QUORATE_DNS_ZONES"));
+  };
+  expect(await findWarning("--log-level=warn")).toMatch(/^\{/);
+  expect(await findWarning("--log-level=error")).toBeUndefined();
+  expect(await findWarning("--log-format=console")).toMatch(/^[^{]/);
 });
 
 test("serve reads environment variables, and --help lists them", async () => {

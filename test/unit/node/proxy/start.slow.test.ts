@@ -1,16 +1,20 @@
 /** A complete proxy: how it finds and remembers members, and how it stops. */
+
+import dns from "node:dns";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { type AddressInfo, connect } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import * as fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
+import { type MemberRequest, requestMember } from "#net/client/http-client.ts";
 import { type Proxy, startProxy } from "#node/proxy/start.ts";
 import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { createTestAuthority, listTlsFlags } from "../authority.ts";
 import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
 
@@ -293,4 +297,70 @@ test("the proxy gives up on a silent member after --proxy-read-timeout", async (
   expect(await text(await start([member.url], ["--proxy-read-timeout=1"]))).toContain(
     "unable to get response",
   );
+});
+
+describe("with the clock stopped, the proxy", () => {
+  beforeEach(() => stopClock("setTimeout", "clearTimeout", "setInterval", "clearInterval"));
+
+  async function send({ clientUrls: [url = ""] }: Proxy, path: string, body?: string): Promise<string> {
+    const request: MemberRequest =
+      body === undefined ? { method: "GET", path } : { method: "PUT", path, body };
+    return (await requestMember(url, request, { timeoutMs: 3_600_000 })).body;
+  }
+
+  /** Returns the endpoints that the proxy would use. */
+  async function listEndpointsAfter(proxy: Proxy, ms: number): Promise<string> {
+    await vi.advanceTimersByTimeAsync(ms);
+    return send(proxy, "/v2/config/local/proxy");
+  }
+
+  test("avoids a failed member for --proxy-failure-wait", async () => {
+    const dead = await findUnusedUrl();
+    const member = await openCluster("", { clientURLs: [dead] });
+    const proxy = await start([member.url], ["--proxy-failure-wait=9000"]);
+    expect(await send(proxy, "/v2/keys/a")).toContain("unable to get response");
+    expect(await listEndpointsAfter(proxy, 8999)).not.toContain(dead);
+    expect(await listEndpointsAfter(proxy, 1)).toContain(dead);
+  });
+
+  test("asks for the members again after --proxy-refresh-interval", async () => {
+    const member = await openCluster();
+    const proxy = await start([member.url], ["--proxy-refresh-interval=90000"]);
+    const asked = once(member.server, "request").then(() => performance.now());
+    const startedAt = performance.now();
+    for (const ms of [45_000, 44_999, 1]) await listEndpointsAfter(proxy, ms);
+    expect((await asked) - startedAt).toBe(90_000);
+  });
+
+  test("gives up connecting to a member after --proxy-dial-timeout", async () => {
+    const url = "http://slow.test:2379";
+    const member = await openCluster("", { clientURLs: [url] });
+    const proxy = await start([member.url], ["--proxy-dial-timeout=9000"]);
+    // A connection over loopback never hangs, so let the lookup of the member's name hang instead.
+    const dialing = Promise.withResolvers<void>();
+    vi.spyOn(dns, "lookup").mockImplementation(() => dialing.resolve());
+    const response = send(proxy, "/v2/keys/a");
+    await dialing.promise;
+    expect(await listEndpointsAfter(proxy, 8999)).toContain(url);
+    expect(await listEndpointsAfter(proxy, 1)).not.toContain(url);
+    expect(await response).toContain("unable to get response");
+  });
+
+  test("gives up on a member that does not read after --proxy-write-timeout", async () => {
+    const stalled = createServer().listen(0, "127.0.0.1");
+    onTestFinished(() => void stalled.close());
+    await once(stalled, "listening");
+    const url = `http://127.0.0.1:${(stalled.address() as AddressInfo).port}`;
+    const member = await openCluster("", { clientURLs: [url] });
+    const proxy = await start([member.url], ["--proxy-write-timeout=15000", "--proxy-failure-wait=60000"]);
+    // The body is too large for the kernel's buffers.
+    const response = send(proxy, "/v2/keys/a", "v".repeat(30 * 2 ** 20));
+    const [socket] = (await once(stalled, "connection")) as [Socket];
+    onTestFinished(() => void socket.destroy());
+    await once(socket, "readable");
+    expect(await listEndpointsAfter(proxy, 14_999)).toContain(url);
+    // The deadline is checked in steps of a fifth.
+    expect(await listEndpointsAfter(proxy, 3001)).not.toContain(url);
+    expect(await response).toContain("unable to get response");
+  });
 });
