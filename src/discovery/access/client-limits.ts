@@ -3,7 +3,7 @@
 import { ClientBuckets } from "#lib/limits/client-buckets.ts";
 import { FairSlots, Slot, type SlotRequest } from "#lib/limits/fair-slots.ts";
 import { PerClientLimit } from "#lib/limits/per-client-limit.ts";
-import { SMALL_REQUEST_BYTES_MAX } from "../config/limits.ts";
+import { MEDIUM_REQUEST_BYTES_MAX, SMALL_REQUEST_BYTES_MAX } from "../config/limits.ts";
 import type { MemoryPlan } from "../config/memory-plan.ts";
 import { RetryLaterError } from "../rules/rejection.ts";
 
@@ -91,22 +91,29 @@ export class RateLimit {
   }
 }
 
-/** The slots that HTTP and gRPC share. Large requests have their own, so that they cannot delay a bootstrap. */
+/** The slots that HTTP and gRPC share. Each size has its own, so that large requests cannot delay a bootstrap. */
 export class RequestSlots {
   readonly #small: FairSlots;
+  readonly #medium: FairSlots;
   readonly #large: FairSlots;
 
-  constructor({ small, large }: MemoryPlan["slots"]) {
+  constructor({ small, medium, large }: MemoryPlan["slots"]) {
     this.#small = new FairSlots(small);
+    this.#medium = new FairSlots(medium);
     this.#large = new FairSlots(large);
   }
 
   get delayedCounts(): MemoryPlan["slots"] {
-    return { small: this.#small.delayedCount, large: this.#large.delayedCount };
+    return {
+      small: this.#small.delayedCount,
+      medium: this.#medium.delayedCount,
+      large: this.#large.delayedCount,
+    };
   }
 
   /** Returns a slot that has yet to be taken. @param bytes The size of the input that the handler may decode. */
   claim(bytes: number, ip: string, request: SlotRequest): Slot {
-    return new Slot(bytes > SMALL_REQUEST_BYTES_MAX ? this.#large : this.#small, ip, request);
+    if (bytes <= SMALL_REQUEST_BYTES_MAX) return new Slot(this.#small, ip, request);
+    return new Slot(bytes <= MEDIUM_REQUEST_BYTES_MAX ? this.#medium : this.#large, ip, request);
   }
 }

@@ -15,8 +15,10 @@ export const HEADER_COUNT_MAX = 100;
 export const COOKIE_BYTES_MAX = 10 * 1024;
 /** A request with a larger body gets status 413. */
 export const BODY_BYTES_MAX = 64 * 1024;
-/** A larger request, with its URL and headers, has to wait for one of the few large slots. etcd's requests are small. */
+/** The largest request, with its URL and headers, that takes a small slot. All of etcd's requests do. */
 export const SMALL_REQUEST_BYTES_MAX = 2 * 1024;
+/** The same for a medium slot. The report of a signed cluster has 2 to 5 KiB, and a fleet sends many at once. */
+export const MEDIUM_REQUEST_BYTES_MAX = 8 * 1024;
 
 /** A larger gRPC request fails with RESOURCE_EXHAUSTED. */
 export const GRPC_REQUEST_BYTES_MAX = 16 * 1024;

@@ -31,11 +31,11 @@ const GUARDED_HEAP_BYTES_MIN = 256 * MIB;
 /** The heap counts as at most this multiple of V8's old generation, so that the guard acts before that is full. */
 const OLD_GENERATION_FACTOR = 1.2;
 /**
- * For this much budget, the service gets one large slot and 64 small ones. Together they admit 208 KiB of input, and
- * decoding makes an input at most 32 times larger (`test/unit/memory`), which comes to 6.5 MiB.
+ * For this much budget, the service gets one set of slots. A set admits 272 KiB of input, and decoding makes an input
+ * at most 32 times larger (`test/unit/memory`), which comes to 8.5 MiB.
  */
-const BUDGET_BYTES_PER_LARGE_SLOT = 36 * MIB;
-const SMALL_SLOTS_PER_LARGE_SLOT = 64;
+const BUDGET_BYTES_PER_SLOT_SET = 36 * MIB;
+const SLOT_SET = { small: 64, medium: 8, large: 1 };
 
 export interface MemoryPlan {
   /** The memory that the process may use. */
@@ -49,9 +49,9 @@ export interface MemoryPlan {
   readonly dnsCacheBytes: number;
   /**
    * How many requests of each size may be handled at once. They get the last sixteenth of the budget, because closing a
-   * connection does not free its running handler. Input that expands more than tenfold also uses the room for garbage.
+   * connection does not free its running handler. Input that expands more than ninefold also uses the room for garbage.
    */
-  readonly slots: { readonly small: number; readonly large: number };
+  readonly slots: Readonly<typeof SLOT_SET>;
 }
 
 /**
@@ -65,7 +65,7 @@ export function planMemory(
   const liveBytes = Math.max(BUDGET_BYTES_MIN, Math.min(limitBytes - REST_BYTES, heapBytes) * LIVE_SHARE);
   const sixteenth = Math.floor(liveBytes / 16);
   const residentBytes = Math.max(limitBytes * RESIDENT_SHARE, REST_BYTES + liveBytes);
-  const largeSlots = Math.max(1, Math.round(liveBytes / BUDGET_BYTES_PER_LARGE_SLOT));
+  const sets = Math.max(1, Math.round(liveBytes / BUDGET_BYTES_PER_SLOT_SET));
   return {
     limitBytes,
     guard: {
@@ -77,7 +77,7 @@ export function planMemory(
     clients: { hardBytes: 12 * sixteenth, roomBytes: 4 * sixteenth, softBytes: 2 * sixteenth, sizes: SIZES },
     tokenCacheBytes: 2 * sixteenth,
     dnsCacheBytes: sixteenth,
-    slots: { small: largeSlots * SMALL_SLOTS_PER_LARGE_SLOT, large: largeSlots },
+    slots: { small: sets * SLOT_SET.small, medium: sets * SLOT_SET.medium, large: sets * SLOT_SET.large },
   };
 }
 

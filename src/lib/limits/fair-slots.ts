@@ -1,67 +1,48 @@
 /**
  * Limits how many requests are handled at once, and shares those slots between networks.
  *
- * A slot is only ever taken in its lane's turn, and never held while the lane waits for one. A busy client can wait
- * seconds for a turn, so it could otherwise keep slots from everybody else. This also leaves the order of the waiting
- * networks to the scheduler, which serves light clients first.
+ * A request never holds a slot while it waits for a turn of its own lane. A busy client can wait seconds for one, so it
+ * could otherwise keep the slots from everybody else.
  */
 import { identifyClient } from "./client.ts";
-import type { Lane } from "./scheduler.ts";
-
-export interface SlotRequest {
-  readonly lane: Pick<Lane, "takeTurn" | "runLater">;
-  /** Calls the listener when the client gives up, or at once if it already has. */
-  onCancel(listener: (reason: Error) => void): void;
-}
+import { Lane } from "./scheduler.ts";
 
 export class FairSlots {
-  /** The number of requests that have found no slot in their turn. */
+  /** The number of requests that have had to wait for a slot. */
   delayedCount = 0;
   #free: number;
   readonly #held = new Map<string, number>();
-  /** Each network's waiting requests, oldest first, as the functions that make them try again. */
-  readonly #waiting = new Map<string, (() => void)[]>();
+  /** The waiting networks in the order of their rotation, each with its requests from oldest to newest. */
+  readonly #waiting = new Map<string, Set<() => void>>();
 
   constructor(total: number) {
     this.#free = total;
   }
 
-  /** Returns false if the network has to wait. Otherwise, call `release` once. */
+  /**
+   * Returns false if the network has to wait. Otherwise, call `release` once. A network must hold fewer slots than are
+   * free, so busy networks settle at equal shares, and leave one more such share for everybody else.
+   */
   tryTake(network: string): boolean {
-    if (!this.#mayTake(network)) return false;
-    this.#held.set(network, (this.#held.get(network) ?? 0) + 1);
+    const held = this.#held.get(network) ?? 0;
+    if (held >= this.#free) return false;
+    this.#held.set(network, held + 1);
     this.#free--;
     return true;
   }
 
-  /**
-   * Takes a slot in the first of the lane's coming turns that finds one. Call `release` once afterwards.
-   * @throws the reason of `onCancel`, as soon as the request is cancelled.
-   */
-  takeLater(network: string, request: SlotRequest): Promise<void> {
-    // The functions below must not refer to the request, because a lane can keep them long after it has ended.
-    const { lane } = request;
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    let state: "new" | "delayed" | "settled" = "new";
-    const wake = (): void => lane.runLater(attempt);
-    const attempt = (): void => {
-      if (state === "settled") return;
-      if (this.tryTake(network)) {
-        state = "settled";
-        resolve();
-        return;
-      }
-      this.#enqueue(network, wake, state === "new");
-      state = "delayed";
-    };
-    request.onCancel((reason) => {
-      // A request that has been woken passes its chance on, because no further release may follow.
-      if (state === "delayed" && !this.#dequeue(network, wake)) this.#wakeOldest(network);
-      state = "settled";
-      reject(reason);
-    });
-    wake();
-    return promise;
+  /** Calls `onTaken` once a slot has been taken for it. Call this only after `tryTake` has failed. */
+  wait(network: string, onTaken: () => void): void {
+    this.delayedCount++;
+    this.#waiting.set(network, (this.#waiting.get(network) ?? new Set()).add(onTaken));
+  }
+
+  /** Returns false if `onTaken` is not waiting. */
+  stopWaiting(network: string, onTaken: () => void): boolean {
+    const queue = this.#waiting.get(network);
+    if (queue?.delete(onTaken) !== true) return false;
+    if (queue.size === 0) this.#waiting.delete(network);
+    return true;
   }
 
   release(network: string): void {
@@ -69,41 +50,33 @@ export class FairSlots {
     if (held > 1) this.#held.set(network, held - 1);
     else this.#held.delete(network);
     this.#free++;
-    for (const waiting of this.#waiting.keys()) this.#wakeOldest(waiting);
+    this.#serveWaiting();
   }
 
-  /** With this rule, k busy networks settle at equal shares, and leave one more such share free for everybody else. */
-  #mayTake(network: string): boolean {
-    return (this.#held.get(network) ?? 0) < this.#free;
-  }
-
-  #wakeOldest(network: string): void {
-    const wake = this.#waiting.get(network)?.[0];
-    if (wake === undefined || !this.#mayTake(network)) return;
-    this.#dequeue(network, wake);
-    wake();
-  }
-
-  /** A request that was woken in vain gets its place at the front back. */
-  #enqueue(network: string, wake: () => void, isNew: boolean): void {
-    const queue = this.#waiting.get(network) ?? [];
-    this.#waiting.set(network, queue);
-    if (isNew) {
-      this.delayedCount++;
-      queue.push(wake);
-    } else queue.unshift(wake);
-  }
-
-  /** Returns false if the request is not in the queue. */
-  #dequeue(network: string, wake: () => void): boolean {
-    const queue = this.#waiting.get(network) ?? [];
-    const at = queue.indexOf(wake);
-    if (at === -1) return false;
-    queue.splice(at, 1);
-    if (queue.length === 0) this.#waiting.delete(network);
-    return true;
+  #serveWaiting(): void {
+    for (const [network, queue] of this.#waiting) {
+      if (this.#free === 0) return;
+      const [onTaken] = queue;
+      if (onTaken === undefined || !this.tryTake(network)) continue;
+      queue.delete(onTaken);
+      this.#waiting.delete(network);
+      if (queue.size > 0) this.#waiting.set(network, queue);
+      onTaken();
+    }
   }
 }
+
+export interface SlotRequest {
+  readonly lane: Pick<Lane, "takeTurn" | "runLater">;
+  /** Calls the listener when the client gives up, or at once if it already has. */
+  onCancel(listener: (reason: Error) => void): void;
+}
+
+/**
+ * The lane in which requests continue after they have waited for a slot. Like a proxy's, it stands for many networks, and
+ * so has a share of the time that no client can take away.
+ */
+const resumedLane = new Lane("slots", "proxy");
 
 /** One request's claim on a slot. A cancellation ends a wait, but only `release` frees a slot that has been taken. */
 export class Slot {
@@ -130,13 +103,25 @@ export class Slot {
   }
 
   /**
-   * Gives the slot up, and resolves in a later turn that has one. The caller must keep no large decoded input meanwhile.
-   * @throws the reason of `onCancel`.
+   * Gives the slot up, waits for the lane's turn, and takes a slot again. The caller must keep no large decoded input
+   * meanwhile.
+   * @throws the reason of `onCancel`, because a waiting handler would keep its closed connection in memory.
    */
   async nextTurn(): Promise<void> {
     this.release();
-    await this.#slots.takeLater(this.#network, this.#request);
+    await new Promise<void>((resolve, reject) => {
+      this.#request.onCancel(reject);
+      this.#request.lane.runLater(resolve);
+    });
+    if (this.tryTake()) return;
+    await new Promise<void>((resolve, reject) => {
+      this.#slots.wait(this.#network, resolve);
+      this.#request.onCancel((reason) => {
+        if (this.#slots.stopWaiting(this.#network, resolve)) reject(reason);
+      });
+    });
     this.#isHeld = true;
+    await resumedLane.nextTurn();
   }
 
   /** Does nothing unless the slot is held. */

@@ -128,7 +128,7 @@ function createService(discovery: Discovery, logger: Logger): Service {
     metrics: new ServiceMetrics(discovery),
     urls: new PublicUrls(undefined, clients, BASE_URL),
     rateLimit: new RateLimit(0),
-    slots: new RequestSlots({ small: 2, large: 2 }),
+    slots: new RequestSlots({ small: 2, medium: 2, large: 2 }),
     polls: new OpenPolls(0, () => {}),
     options: { ...must(readServeOptions([], {}), () => "asked for help"), waitTimeoutMs: 1 },
   };

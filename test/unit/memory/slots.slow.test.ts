@@ -11,9 +11,9 @@ import { createToken } from "./kinds.ts";
 import { startService } from "./servers.ts";
 
 const MIB = 1024 * 1024;
-const BOUND_MIB = 26;
-const SLOTS = { small: 256, large: 4 };
-const REQUESTS = { small: 700, large: 190 };
+const BOUND_MIB = 34;
+const SLOTS = { small: 256, medium: 32, large: 4 };
+const REQUESTS = { small: 600, medium: 100, large: 190 };
 /** These networks leave a few small slots free in any order of arrival, so that the test can read the metrics. */
 const NETWORKS = 5;
 
@@ -36,8 +36,8 @@ const beginPut: Begin = (client, token, from, value) => {
 };
 
 test.for([
-  { protocol: "HTTP", begin: beginForm, bytes: { small: 1800, large: 65_000 } },
-  { protocol: "gRPC", begin: beginPut, bytes: { small: 1900, large: 16_000 } },
+  { protocol: "HTTP", begin: beginForm, bytes: { small: 1800, medium: 7900, large: 65_000 } },
+  { protocol: "gRPC", begin: beginPut, bytes: { small: 1900, medium: 8000, large: 16_000 } },
 ])("$protocol requests that end together stay within the bound", async ({ begin, bytes }, context) => {
   const [lab] = openLab(context, nothing);
   const plant = join(import.meta.dirname, "planted-expansion.ts");
@@ -45,7 +45,7 @@ test.for([
   const server = await startService(lab, { memoryMib: 512, nodeFlags });
   const client = new HoldingClient(server);
   const token = await createToken(client);
-  const sizes = ["small", "large"] as const;
+  const sizes = ["small", "medium", "large"] as const;
 
   const ends: (() => void)[] = [];
   for (const size of sizes)

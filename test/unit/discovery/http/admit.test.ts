@@ -11,11 +11,11 @@ import { openClient } from "./http2-client.ts";
 import { formatRegistration, openServer } from "./socket.ts";
 
 const OFTEN = { interval: 2 };
-const PADDING = "x".repeat(3000);
+const PADDING = "x".repeat(9000);
 
 /** One network gets one slot of each size, and leaves one for the others. */
 async function serve() {
-  const memory = { ...planMemory(), slots: { small: 2, large: 2 } };
+  const memory = { ...planMemory(), slots: { small: 2, medium: 2, large: 2 } };
   const server = await openServer({ memory, trustProxy: ["127.0.0.1"] });
   const send = async (text: string) => {
     const wire = await server.connect();
@@ -41,7 +41,7 @@ test("a network's excess requests wait for the store, while another network is s
   const server = await serve();
   const { thaw, countReads } = freezeReads(server);
   const wires = await Promise.all([1, 2, 3].map(() => server.get(server.path)));
-  await expect.poll(() => server.slots.delayedCounts, OFTEN).toEqual({ small: 2, large: 0 });
+  await expect.poll(() => server.slots.delayedCounts, OFTEN).toEqual({ small: 2, medium: 0, large: 0 });
   await server.expectReady("X-Forwarded-For: 192.0.2.1\r\n");
   expect(countReads()).toBe(1);
   thaw();
@@ -51,14 +51,15 @@ test("a network's excess requests wait for the store, while another network is s
 test.for([
   ["URL", `?${PADDING} HTTP/1.1\r\nHost: q\r\n\r\n`],
   ["header", ` HTTP/1.1\r\nHost: q\r\nCookie: ${PADDING}\r\n\r\n`],
-  ["body", ` HTTP/1.1\r\nHost: q\r\nContent-Length: 3000\r\n\r\n${PADDING}`],
-  ["chunk", ` HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\nbb8\r\n${PADDING}\r\n0\r\n\r\n`],
-])("requests with a long %s take large slots, and leave the small ones free", async ([, rest]) => {
+  ["body", ` HTTP/1.1\r\nHost: q\r\nContent-Length: 9000\r\n\r\n${PADDING}`],
+  ["chunk", ` HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n2328\r\n${PADDING}\r\n0\r\n\r\n`],
+])("requests with a long %s take large slots, and leave the others free", async ([, rest]) => {
   const server = await serve();
   freezeReads(server);
   await Promise.all([1, 2].map(() => server.send(`DELETE ${server.path}${rest}`)));
-  await expect.poll(() => server.slots.delayedCounts, OFTEN).toEqual({ small: 0, large: 1 });
+  await expect.poll(() => server.slots.delayedCounts, OFTEN).toEqual({ small: 0, medium: 0, large: 1 });
   await server.expectReady();
+  await server.expectReady(`Padding: ${"x".repeat(5000)}\r\n`);
 });
 
 test("an unfinished body, a long poll and a live page hold no slot", async () => {
