@@ -42,10 +42,11 @@ export const EDIT_PARAMETERS = v.object({
 export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): App {
   return new Hono<HttpEnv>()
     .post("/", async (c) => {
-      const result = await applyForm(services, c).catch((error: unknown) =>
-        toV2Rejection(services, c, error),
-      );
-      return pages.serveEditResult(c, result);
+      try {
+        return await pages.serveEditResult(c, await applyForm(services, c));
+      } catch (error) {
+        return pages.serveEditResult(c, toV2Rejection(services, c, error));
+      }
     })
     .on(["PUT", "DELETE"], "/:name", async (c) => {
       requireDecodedPath(c);
@@ -60,7 +61,7 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
 }
 
 /** The forms on the token's page need their own route, because a form cannot send PUT or DELETE. */
-async function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange> {
+function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange> {
   if (mayBeFromOtherSite(services, c))
     throw new RefusedError("bad_parameter", "another website cannot edit a token", {
       advice: "use the token's own page",
@@ -68,7 +69,7 @@ async function applyForm(services: HttpServices, c: HttpContext): Promise<Member
   const form = getFormParameters(c);
   const edit = { name: form.get("name") ?? "", peerUrl: form.has("remove") ? undefined : parseUrl(form) };
   const credentials = { ...c.get("credentials"), key: parseKeyField(form.get("key")) || undefined };
-  return await applyEdit(services, c, credentials, edit);
+  return applyEdit(services, c, credentials, edit);
 }
 
 function parseUrl(given: URLSearchParams): string {

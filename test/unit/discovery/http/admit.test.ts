@@ -71,7 +71,7 @@ test("an unfinished body, a long poll and a live page hold no slot", async () =>
   await (await get(path, "Accept: text/event-stream\r\n")).waitFor(/event: change/);
   await expectReady();
   member.write(registration.slice(-1));
-  await poll.waitFor(/m1=/);
+  expect(await poll.waitFor(/"create".*\}/)).toContain("m1=");
 });
 
 test.for([
