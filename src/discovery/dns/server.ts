@@ -189,6 +189,12 @@ export class DnsServer {
       try {
         this.#bound.push(...(await listenOnAll(endpoint, open)));
       } catch (error) {
+        // `::` also stands for every IPv4 address, which is all that a kernel without IPv6 has.
+        if (endpoint.host === "::" && hasCode(error, "address_absent")) {
+          const listsIpv4 = listen.some(({ host, port }) => host !== "::" && port === endpoint.port);
+          if (!listsIpv4) this.#bound.push(await listenOn("0.0.0.0", endpoint.port, open));
+          continue;
+        }
         const isUnusable = hasCode(error, "port_taken") || hasCode(error, "address_absent");
         if (!skipsUnusable || !isUnusable) throw error;
         skipped.set(endpoint, error);
