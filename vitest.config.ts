@@ -1,9 +1,10 @@
 /** A test's folder says what it needs, and so decides its project. See "Tests" in CONTRIBUTING.md. */
-import { availableParallelism } from "node:os";
+import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { TestReporter } from "./scripts/test-reporter.ts";
 import { TestSequencer } from "./scripts/test-sequencer.ts";
+import { cleanEnvironment, getProxyVariables } from "./test/support/host/clean-environment.ts";
 
 /** These files take too long for `npm test`. Each gets its own process, in which `vi.mock` works. */
 const SLOW = "test/**/*.slow.test.ts";
@@ -26,16 +27,27 @@ const BOTH_STORES = [
   "test/e2e/discovery/dns/secondaries.*",
 ];
 
-const CORES = availableParallelism();
+/** More workers would hardly shorten a run, because each of them first loads all sources. */
+const WORKERS_MAX = 8;
+/** A worker grows to about 850 MiB. The rest is for vitest itself, and for the programs that tests start. */
+const WORKER_BYTES = 1280 * 2 ** 20;
+
+/** A container often sees all cores of a large host, but may only use a small part of its memory. */
+function limitWorkers(wanted: number): number {
+  const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  return Math.max(1, Math.min(wanted, WORKERS_MAX, Math.floor(memoryBytes / WORKER_BYTES)));
+}
+
+const WORKERS = limitWorkers(availableParallelism());
 
 /** The projects of a stage share their workers, and begin when the previous stage has ended. */
 const STAGES = {
   // The extra worker uses the time in which another waits for a timer or the disk.
-  quick: { sequence: { groupOrder: 1 }, maxWorkers: CORES + 1, testTimeout: 60_000 },
+  quick: { sequence: { groupOrder: 1 }, maxWorkers: limitWorkers(WORKERS + 1), testTimeout: 60_000 },
   // Members that miss their heartbeats hold elections that no test asked for, so these get one worker per core.
-  programs: { sequence: { groupOrder: 2 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
+  programs: { sequence: { groupOrder: 2 }, maxWorkers: WORKERS, maxConcurrency: 2, testTimeout: 360_000 },
   // An installation, a package build or a browser could starve the clusters of the stage above, so these run last.
-  release: { sequence: { groupOrder: 3 }, maxWorkers: CORES, maxConcurrency: 2, testTimeout: 360_000 },
+  release: { sequence: { groupOrder: 3 }, maxWorkers: WORKERS, maxConcurrency: 2, testTimeout: 360_000 },
 };
 
 type Options = NonNullable<TestProjectInlineConfiguration["test"]>;
@@ -54,14 +66,19 @@ function project(name: string, include: string[], options: Options): TestProject
       execArgv: ["--single-threaded-gc", "--min-semi-space-size=16", "--initial-old-space-size=256"],
       restoreMocks: true,
       unstubEnvs: true,
-      // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
-      env: { GOGC: "400", GOMAXPROCS: "1" },
       hookTimeout: 60_000,
       expect: { poll: { timeout: 45_000 } },
       ...options,
+      // The tests start etcdctl very often. Each start is cheaper with less garbage collection and fewer threads.
+      env: { GOGC: "400", GOMAXPROCS: "1", ...options.env },
     },
   };
 }
+
+const proxyVariables = getProxyVariables(process.env);
+cleanEnvironment(process.env);
+// Tests check the modes of files. Under a stricter umask, they could not tell whether quorate makes a file private.
+process.umask(0o022);
 
 // With the compile cache, only the first worker that loads a source file strips its types.
 process.env["NODE_COMPILE_CACHE"] = join(import.meta.dirname, ".cache/compile");
@@ -84,7 +101,8 @@ export default defineConfig({
       project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
       project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
       project("etcd-store", BOTH_STORES, { ...programs, globalSetup: "test/support/store-server.ts" }),
-      project("release", ["test/release/**/*.test.ts"], release),
+      // Only these tests download packages, for which they may need the developer's proxy.
+      project("release", ["test/release/**/*.test.ts"], { ...release, env: proxyVariables }),
     ],
   },
 });

@@ -3,6 +3,7 @@ import { flushCompileCache } from "node:module";
 import { configureGlobal } from "fast-check";
 import { afterAll, beforeAll, beforeEach, chai, vi } from "vitest";
 import "./equal-bytes.ts";
+import { setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 import { SEED } from "./seed.ts";
 import { settleWallClock } from "./settle-wall-clock.ts";
 import { deleteTemporaryFolders } from "./temporary-folder.ts";
@@ -10,6 +11,10 @@ import { deleteTemporaryFolders } from "./temporary-folder.ts";
 // chai's proxy slows every assertion down to catch misspelled matchers, which the type check catches anyway.
 chai.config.useProxy = false;
 configureGlobal({ seed: SEED });
+
+// If localhost has two addresses, Node abandons the first after a fraction of a second. On a busy machine, it would drop
+// a connection that has already succeeded, and then fail on the address where nobody listens.
+setDefaultAutoSelectFamilyAttemptTimeout(30_000);
 
 beforeEach(settleWallClock);
 afterAll(deleteTemporaryFolders);
@@ -23,12 +28,5 @@ afterAll(() => {
   vi.unstubAllEnvs();
 });
 
-// These name programs for the tests, so they must survive the deletion below.
-for (const name of ["ETCD_35_PATCHED", "ETCD_36", "ETCD_37"]) {
-  if (name in process.env) process.env[`TEST_${name}`] = process.env[name];
-}
-
-// A developer's own settings could point a test's programs at a real cluster or bucket.
-for (const name of Object.keys(process.env)) {
-  if (/^(?:ETCD|ETCDCTL|QUORATE|AWS)_/.test(name)) delete process.env[name];
-}
+// vitest has read this variable by now, and it must not change the output that tests expect.
+delete process.env["NO_COLOR"];
