@@ -6,7 +6,7 @@ import { SnapshotFolder } from "#etcd-core/snap/snapshot-folder.ts";
 import { SqliteBackend } from "#etcd-core/storage/sqlite-backend.ts";
 import { FileWal } from "#etcd-core/wal/file-wal.ts";
 import type { RunningNode } from "#node/member/start.ts";
-import { failIfBootstrapped, joinCluster, Lab, newCluster, write } from "./running.ts";
+import { failIfBootstrapped, joinCluster, Lab, LONG_ELECTION_TIMEOUT, newCluster, write } from "./running.ts";
 
 const NO_FSYNC = "--unsafe-no-fsync";
 
@@ -60,13 +60,20 @@ test("a member keeps as many revisions, WAL files and snapshots as its flags say
   expect(purgeSnapshots).toHaveBeenCalledWith(3);
 });
 
-test("diverged data raises an alarm with --corrupt-check-time, and prevents a start with InitialCorruptCheck", async () => {
-  const { node } = await start("--corrupt-check-time=50ms");
-  const { slot, learner } = await addCorruptLearner(node);
+// The election timeout also decides how long a member waits for the hash of a peer, which must start a thread for it.
+test("diverged data raises an alarm with --corrupt-check-time", async () => {
+  const { node } = await start("--corrupt-check-time=50ms", LONG_ELECTION_TIMEOUT);
+  await addCorruptLearner(node);
   await expect.poll(() => node.v2.alarms).toEqual(["CORRUPT"]);
+});
+
+// This leader has no periodic check, whose threads would compete with the restart on a busy machine.
+test("diverged data prevents a start with InitialCorruptCheck", async () => {
+  const { node } = await start();
+  const { slot, learner } = await addCorruptLearner(node);
   await learner.stop();
   await expect(
-    lab.start(slot, failIfBootstrapped, ["--feature-gates=InitialCorruptCheck=true"]),
+    lab.start(slot, failIfBootstrapped, ["--feature-gates=InitialCorruptCheck=true", LONG_ELECTION_TIMEOUT]),
   ).rejects.toThrow("found data inconsistency with peers");
 });
 
