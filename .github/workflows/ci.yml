@@ -16,8 +16,10 @@ defaults:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    # The tests need Debian 12's packages, and root to create namespaces.
-    container: { image: "node:26-bookworm", options: --privileged --init }
+    # The tests need Debian 12's packages, an IPv6 loopback address, and root to create namespaces.
+    container:
+      image: node:26-bookworm
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     # .ci/run takes up to 50 minutes on two cores.
     timeout-minutes: 60
     steps:

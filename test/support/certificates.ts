@@ -1,12 +1,10 @@
 /** Certificates for one test, made by openssl. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onTestFinished } from "vitest";
-
-/** Tests that need certificates are skipped without openssl. */
-export const HAS_OPENSSL = spawnSync("openssl", ["version"]).status === 0;
+import { onTestFinished, TestRunner } from "vitest";
+import { findProgram, requireFound } from "./lab/binaries.ts";
 
 export interface Issued {
   readonly certFile: string;
@@ -27,11 +25,20 @@ export interface TestAuthority {
   readonly revoke: (...certificates: readonly Issued[]) => { readonly pem: string; readonly der: string };
 }
 
+/** Returns the path of openssl, or skips the current test if openssl is not installed. */
+export function requireOpenssl(): string {
+  const test = TestRunner.getCurrentTest();
+  if (test === undefined) throw new Error("only a running test can ask for openssl");
+  return requireFound(test.context, findProgram("openssl"));
+}
+
+/** Skips the current test if openssl is not installed. */
 export function makeAuthority(): TestAuthority {
+  const program = requireOpenssl();
   const folder = mkdtempSync(join(tmpdir(), "quorate-tls-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = (name: string): string => join(folder, name);
-  const openssl = (...args: string[]): Buffer => execFileSync("openssl", args, { stdio: "pipe" });
+  const openssl = (...args: string[]): Buffer => execFileSync(program, args, { stdio: "pipe" });
   const newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
   const ca = ["-keyout", file("ca.key"), "-out", file("ca.pem")];
   openssl("req", "-x509", ...newKey, "-subj", "/CN=test authority", "-days", "2", ...ca);

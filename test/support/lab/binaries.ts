@@ -31,7 +31,9 @@ export type Found<T> =
 export function requireFound<T>(context: { skip(reason: string): never }, found: Found<T>): T {
   if (found.type === "found") return found.value;
   if (process.env["TEST_REQUIRE_PROGRAMS"] === "true" && !found.isOptional)
-    throw new Error(`${found.reason}; TEST_REQUIRE_PROGRAMS forbids skipping this test, so run .ci/install`);
+    throw new Error(
+      `${found.reason}; TEST_REQUIRE_PROGRAMS forbids skipping this test, so use a machine that has what it needs, and run .ci/install`,
+    );
   return context.skip(found.reason);
 }
 

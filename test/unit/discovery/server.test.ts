@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { requestMember } from "#net/client/http-client.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
+import { type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { nothing } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { getFreePort } from "#test/support/ports.ts";
@@ -230,49 +230,43 @@ test("the service logs in as --store-user with --store-password or --store-passw
   expect((await fetch(`${url}/new`)).status).toBe(200);
 });
 
-test.skipIf(!HAS_OPENSSL)(
-  "the service verifies its store with --store-cacert, and presents --store-cert with --store-key",
-  async () => {
-    const { caFile, issue } = makeAuthority();
-    const { certFile, keyFile } = issue("both");
-    const storePort = Number(new URL((await startStore()).url).port);
-    const files = { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
-    const proxy = createServer({ ...files, requestCert: true, ALPNProtocols: ["h2"] }, (socket) => {
-      pipeline(socket, connect({ host: "127.0.0.1", port: storePort, noDelay: true }), socket, () => {});
-    });
-    await once(proxy.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => void proxy.close());
-    const endpoint = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    const flags = [
-      "--store=etcd",
-      `--store-endpoints=${endpoint}`,
-      `--store-cert=${certFile}`,
-      `--store-key=${keyFile}`,
-      `--store-cacert=${caFile}`,
-    ];
-    const { url } = await startService(flags);
-    expect((await fetch(`${url}/new`)).status).toBe(200);
-  },
-);
+test("the service verifies its store with --store-cacert, and presents --store-cert with --store-key", async () => {
+  const { caFile, issue } = makeAuthority();
+  const { certFile, keyFile } = issue("both");
+  const storePort = Number(new URL((await startStore()).url).port);
+  const files = { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const proxy = createServer({ ...files, requestCert: true, ALPNProtocols: ["h2"] }, (socket) => {
+    pipeline(socket, connect({ host: "127.0.0.1", port: storePort, noDelay: true }), socket, () => {});
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void proxy.close());
+  const endpoint = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const flags = [
+    "--store=etcd",
+    `--store-endpoints=${endpoint}`,
+    `--store-cert=${certFile}`,
+    `--store-key=${keyFile}`,
+    `--store-cacert=${caFile}`,
+  ];
+  const { url } = await startService(flags);
+  expect((await fetch(`${url}/new`)).status).toBe(200);
+});
 
-test.skipIf(!HAS_OPENSSL)(
-  "HTTPS uses --cert-file and --key-file, and --client-cert-auth follows --trusted-ca-file and --client-crl-file",
-  async () => {
-    const { caFile, issue, revoke } = makeAuthority();
-    const [valid, revoked] = [issue("valid"), issue("revoked")];
-    const { url, urls } = await startService([
-      "--listen-http=http://127.0.0.1:0,https://127.0.0.1:0",
-      `--cert-file=${valid.certFile}`,
-      `--key-file=${valid.keyFile}`,
-      "--client-cert-auth",
-      `--trusted-ca-file=${caFile}`,
-      `--client-crl-file=${revoke(revoked).pem}`,
-    ]);
-    const create = (files: Issued) =>
-      new DiscoveryClient(urls[1] ?? "", { tls: { caFile, ...files } }).create({ size: 1 });
-    expect((await create(valid)).url).toMatch(/^https:/);
-    await expect(create(makeAuthority().issue("foreign"))).rejects.toMatchObject({ code: "unreachable" });
-    await expect(create(revoked)).rejects.toMatchObject({ code: "unreachable" });
-    expect(await readConsole(url)).toContain("Valid until");
-  },
-);
+test("HTTPS uses --cert-file and --key-file, and --client-cert-auth follows --trusted-ca-file and --client-crl-file", async () => {
+  const { caFile, issue, revoke } = makeAuthority();
+  const [valid, revoked] = [issue("valid"), issue("revoked")];
+  const { url, urls } = await startService([
+    "--listen-http=http://127.0.0.1:0,https://127.0.0.1:0",
+    `--cert-file=${valid.certFile}`,
+    `--key-file=${valid.keyFile}`,
+    "--client-cert-auth",
+    `--trusted-ca-file=${caFile}`,
+    `--client-crl-file=${revoke(revoked).pem}`,
+  ]);
+  const create = (files: Issued) =>
+    new DiscoveryClient(urls[1] ?? "", { tls: { caFile, ...files } }).create({ size: 1 });
+  expect((await create(valid)).url).toMatch(/^https:/);
+  await expect(create(makeAuthority().issue("foreign"))).rejects.toMatchObject({ code: "unreachable" });
+  await expect(create(revoked)).rejects.toMatchObject({ code: "unreachable" });
+  expect(await readConsole(url)).toContain("Valid until");
+});

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { EnvironmentError } from "#lib/errors.ts";
 import { NodeLog } from "#node/node-log.ts";
+import { devFull } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 
 afterEach(() => vi.restoreAllMocks());
@@ -67,7 +69,8 @@ test("the error for a log file that cannot be opened names the file and the flag
   );
 });
 
-test("on a full disk, the log line goes to standard error and the process continues", () => {
+test("on a full disk, the log line goes to standard error and the process continues", (context) => {
+  requireFound(context, devFull);
   const stderr = capture("stderr");
   const log = new NodeLog({ logLevel: "info", logOutputs: ["/dev/full"] });
   log.logger.info("kept");

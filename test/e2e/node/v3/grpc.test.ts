@@ -12,8 +12,8 @@ import { encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
 import { Listener, type ListenerLimits } from "#net/server/listener.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
-import { type Found, findGrpcio, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
+import { findGrpcio, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { RECEIVE_BYTES_MAX, serve } from "#test/unit/etcd-api/server/support/serving.ts";
 
@@ -134,10 +134,7 @@ const WHO: Methods = new Map([
 ]);
 
 test("over TLS, gRPC and plain HTTP share a listener, and the certificate identifies the caller", async (context) => {
-  const openssl: Found<string> = HAS_OPENSSL
-    ? findProgram("curl")
-    : { type: "missing", reason: "openssl is not installed" };
-  const [lab, program] = openLab(context, openssl);
+  const [lab, program] = openLab(context, findProgram("curl"));
   const authority = makeAuthority();
   const own = authority.issue("server", 2, "IP:127.0.0.1,DNS:server.test");
   const root = authority.issue("root");

@@ -1,4 +1,4 @@
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, linkSync, mkdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { request } from "node:http";
@@ -17,14 +17,14 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { waitForResponse } from "#net/client/http-request.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
+import { findProgram, requireFound } from "#test/support/lab/binaries.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { ATTEMPT, GREETING, ORDER, QUERY, STATUS } from "./samples.ts";
 import { advanceUntil, KEY, listenUntilTestEnds, OTHER_KEY, openTestPort, toPeerFlags } from "./test-port.ts";
 
-const HAS_CURL = spawnSync("curl", ["--version"]).status === 0;
 const FREEZE = { method: "POST", path: "/v1/freeze" };
 
 function call(
@@ -291,7 +291,7 @@ describe("the agent's local socket", () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)("the port of a cluster with its own peer CA", () => {
+describe("the port of a cluster with its own peer CA", () => {
   function createCa() {
     const ca = makeAuthority();
     const issue = (name: string, days?: number) => ({ ...ca.issue(name, days), caFile: ca.caFile });
@@ -333,30 +333,26 @@ describe.skipIf(!HAS_OPENSSL)("the port of a cluster with its own peer CA", () =
     await expect(text(socket)).rejects.toThrow("unknown ca");
   });
 
-  it.skipIf(!HAS_CURL)(
-    "shows curl the status only with a certificate, and takes no order from it",
-    async () => {
-      const { caFile, peer, flags } = createCa();
-      const { address, api } = await openTestPort({ flags });
-      const curl = (path: string, ...args: string[]) =>
-        new Promise<string>((resolve) => {
-          execFile(
-            "curl",
-            ["--noproxy", "*", "--cacert", caFile, ...args, `https://${address}/v1/${path}`],
-            (_error, stdout) => resolve(stdout),
-          );
-        });
-      const certificate = ["--cert", peer.certFile, "--key", peer.keyFile];
-      expect(await curl("status")).toBe("");
-      expect(await curl("status", "--tls-max", "1.2")).toBe("");
-      expect(JSON.parse(await curl("status", ...certificate))).toEqual(STATUS);
-      for (const path of ["inspect", "greet", "freeze", "recover"])
-        expect(await curl(path, ...certificate, "--data", JSON.stringify(ATTEMPT))).toContain(
-          "bad_signature",
+  it("shows curl the status only with a certificate, and takes no order from it", async (context) => {
+    requireFound(context, findProgram("curl"));
+    const { caFile, peer, flags } = createCa();
+    const { address, api } = await openTestPort({ flags });
+    const curl = (path: string, ...args: string[]) =>
+      new Promise<string>((resolve) => {
+        execFile(
+          "curl",
+          ["--noproxy", "*", "--cacert", caFile, ...args, `https://${address}/v1/${path}`],
+          (_error, stdout) => resolve(stdout),
         );
-      expect(api.freeze).not.toHaveBeenCalled();
-    },
-  );
+      });
+    const certificate = ["--cert", peer.certFile, "--key", peer.keyFile];
+    expect(await curl("status")).toBe("");
+    expect(await curl("status", "--tls-max", "1.2")).toBe("");
+    expect(JSON.parse(await curl("status", ...certificate))).toEqual(STATUS);
+    for (const path of ["inspect", "greet", "freeze", "recover"])
+      expect(await curl(path, ...certificate, "--data", JSON.stringify(ATTEMPT))).toContain("bad_signature");
+    expect(api.freeze).not.toHaveBeenCalled();
+  });
 
   it("is not believed with an expired or a revoked certificate, and picks up a renewed one", async () => {
     const { caFile, issue, revoke, peer } = createCa();

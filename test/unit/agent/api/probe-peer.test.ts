@@ -7,7 +7,7 @@ import { expect, it } from "vitest";
 import { probePeer } from "#agent/api/agent-client.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
+import { type Issued, makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { advanceUntil, listenUntilTestEnds } from "./test-port.ts";
@@ -70,31 +70,28 @@ it.for(["http", "https"])(
   },
 );
 
-it.skipIf(!HAS_OPENSSL)(
-  "does not treat a member as gone after a certificate error, unless the certificate is from another CA",
-  async () => {
-    stopClock("setTimeout", "clearTimeout");
-    const { caFile, issue } = makeAuthority();
-    const peer = issue("peer");
-    const expired = issue("expired", -1);
-    const tls = openTlsFiles({ ...peer, caFile });
-    const serve = ({ certFile, keyFile }: Issued, listener: RequestListener): Server =>
-      createHttpsServer(
-        {
-          cert: readFileSync(certFile),
-          key: readFileSync(keyFile),
-          ca: readFileSync(caFile),
-          requestCert: true,
-        },
-        listener,
-      );
-    expect(await probe("https", serve(expired, answerAsMember), tls)).toEqual(MEMBER);
-    expect(await probe("https", serve(expired, hangUp), tls)).toEqual({
-      type: "certificate",
-      text: "its certificate has expired",
-    });
-    expect((await probe("https", serve(peer, answerAsMember))).type).toBe("certificate");
-    expect((await probe("https", serve(peer, hangUp), tls)).type).toBe("certificate");
-    expect((await probe("https", serve(makeAuthority().issue("peer"), hangUp), tls)).type).toBe("foreign");
-  },
-);
+it("does not treat a member as gone after a certificate error, unless the certificate is from another CA", async () => {
+  stopClock("setTimeout", "clearTimeout");
+  const { caFile, issue } = makeAuthority();
+  const peer = issue("peer");
+  const expired = issue("expired", -1);
+  const tls = openTlsFiles({ ...peer, caFile });
+  const serve = ({ certFile, keyFile }: Issued, listener: RequestListener): Server =>
+    createHttpsServer(
+      {
+        cert: readFileSync(certFile),
+        key: readFileSync(keyFile),
+        ca: readFileSync(caFile),
+        requestCert: true,
+      },
+      listener,
+    );
+  expect(await probe("https", serve(expired, answerAsMember), tls)).toEqual(MEMBER);
+  expect(await probe("https", serve(expired, hangUp), tls)).toEqual({
+    type: "certificate",
+    text: "its certificate has expired",
+  });
+  expect((await probe("https", serve(peer, answerAsMember))).type).toBe("certificate");
+  expect((await probe("https", serve(peer, hangUp), tls)).type).toBe("certificate");
+  expect((await probe("https", serve(makeAuthority().issue("peer"), hangUp), tls)).type).toBe("foreign");
+});

@@ -8,7 +8,7 @@ import {
   openClusterAccess,
   readEtcdctlCredentials,
 } from "#agent/member/cluster-access.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -52,25 +52,22 @@ test("a user without a password is rejected, because a service cannot prompt", (
   expect(() => access({ ETCDCTL_USER: "root" })).toThrow("set ETCDCTL_PASSWORD");
 });
 
-test.skipIf(!HAS_OPENSSL)(
-  "the agent shows its peers --peer-client-cert-file, or else --peer-cert-file",
-  () => {
-    const { issue } = makeAuthority();
-    const server = issue("server");
-    const client = issue("client");
-    const readSubject = (...flags: string[]): string | undefined => {
-      const { peerTls } = access({ ETCDCTL_USER: "" }, HTTPS, ...flags);
-      const socket = new TLSSocket(new Socket(), peerTls.options());
-      const subject = socket.getX509Certificate()?.subject;
-      socket.destroy();
-      return subject;
-    };
-    const serverFlags = [`--peer-cert-file=${server.certFile}`, `--peer-key-file=${server.keyFile}`];
-    const clientFlags = [
-      `--peer-client-cert-file=${client.certFile}`,
-      `--peer-client-key-file=${client.keyFile}`,
-    ];
-    expect(readSubject(...serverFlags)).toBe("CN=server");
-    expect(readSubject(...serverFlags, ...clientFlags)).toBe("CN=client");
-  },
-);
+test("the agent shows its peers --peer-client-cert-file, or else --peer-cert-file", () => {
+  const { issue } = makeAuthority();
+  const server = issue("server");
+  const client = issue("client");
+  const readSubject = (...flags: string[]): string | undefined => {
+    const { peerTls } = access({ ETCDCTL_USER: "" }, HTTPS, ...flags);
+    const socket = new TLSSocket(new Socket(), peerTls.options());
+    const subject = socket.getX509Certificate()?.subject;
+    socket.destroy();
+    return subject;
+  };
+  const serverFlags = [`--peer-cert-file=${server.certFile}`, `--peer-key-file=${server.keyFile}`];
+  const clientFlags = [
+    `--peer-client-cert-file=${client.certFile}`,
+    `--peer-client-key-file=${client.keyFile}`,
+  ];
+  expect(readSubject(...serverFlags)).toBe("CN=server");
+  expect(readSubject(...serverFlags, ...clientFlags)).toBe("CN=client");
+});

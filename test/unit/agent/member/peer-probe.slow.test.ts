@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openClusterAccess, readEtcdctlCredentials } from "#agent/member/cluster-access.ts";
 import { PeerProbe } from "#agent/member/peer-probe.ts";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 
 /** A long timeout, because a server that stalls on a busy machine looks paused for a moment. */
@@ -37,21 +37,18 @@ async function createStateProbe(
   return async () => (await probe.probeMember(member, "1")).state;
 }
 
-test.skipIf(!HAS_OPENSSL)(
-  "a server with another CA's certificate at a member's address is not that member",
-  async () => {
-    const { certFile, keyFile } = makeAuthority().issue("stranger");
-    const server = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (socket) =>
-      socket.on("error", () => undefined).end(),
-    );
-    await expect
-      .poll(
-        await createStateProbe(server, "https", `--peer-trusted-ca-file=${makeAuthority().caFile}`),
-        PATIENT,
-      )
-      .toBe("gone");
-  },
-);
+test("a server with another CA's certificate at a member's address is not that member", async () => {
+  const { certFile, keyFile } = makeAuthority().issue("stranger");
+  const server = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (socket) =>
+    socket.on("error", () => undefined).end(),
+  );
+  await expect
+    .poll(
+      await createStateProbe(server, "https", `--peer-trusted-ca-file=${makeAuthority().caFile}`),
+      PATIENT,
+    )
+    .toBe("gone");
+});
 
 test("a web server at a member's address is not that member", async () => {
   await expect

@@ -1,7 +1,7 @@
 import { expect, it, vi } from "vitest";
 import type { MachineStatus } from "#agent/rules/machine-status.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { KEY, OTHER_KEY, toPeerFlags } from "#test/unit/agent/api/test-port.ts";
 import { openAgent } from "../support/open-agent.ts";
@@ -102,23 +102,20 @@ it.for(["--machine=https://a:1", "--machine=a:0", "--peer-cert=a.pem", "--peer-c
   },
 );
 
-it.skipIf(!HAS_OPENSSL)(
-  "takes a peer certificate from its flags, from the local agent or from etcd's variables",
-  async () => {
-    const { caFile, issue } = makeAuthority();
-    const peer = issue("peer");
-    const { address, dataDir, api } = await openAgent({}, toPeerFlags(caFile, peer));
-    const runOnMachine = (...args: string[]) => runStatus(["--machine", address, ...args]);
-    expect(await runOnMachine()).toMatchObject({ code: 1, stdout: expect.stringContaining("--peer-cacert") });
-    await runOnMachine("--data-dir", dataDir);
-    expect(api.status, "at the socket and at the port").toHaveBeenCalledTimes(2);
-    expect(
-      (await runOnMachine("--peer-cacert", caFile, "--peer-cert", peer.certFile, "--peer-key", peer.keyFile))
-        .code,
-    ).toBe(0);
-    vi.stubEnv("ETCD_PEER_TRUSTED_CA_FILE", caFile);
-    vi.stubEnv("ETCD_PEER_CERT_FILE", peer.certFile);
-    vi.stubEnv("ETCD_PEER_KEY_FILE", peer.keyFile);
-    expect((await runOnMachine()).code).toBe(0);
-  },
-);
+it("takes a peer certificate from its flags, from the local agent or from etcd's variables", async () => {
+  const { caFile, issue } = makeAuthority();
+  const peer = issue("peer");
+  const { address, dataDir, api } = await openAgent({}, toPeerFlags(caFile, peer));
+  const runOnMachine = (...args: string[]) => runStatus(["--machine", address, ...args]);
+  expect(await runOnMachine()).toMatchObject({ code: 1, stdout: expect.stringContaining("--peer-cacert") });
+  await runOnMachine("--data-dir", dataDir);
+  expect(api.status, "at the socket and at the port").toHaveBeenCalledTimes(2);
+  expect(
+    (await runOnMachine("--peer-cacert", caFile, "--peer-cert", peer.certFile, "--peer-key", peer.keyFile))
+      .code,
+  ).toBe(0);
+  vi.stubEnv("ETCD_PEER_TRUSTED_CA_FILE", caFile);
+  vi.stubEnv("ETCD_PEER_CERT_FILE", peer.certFile);
+  vi.stubEnv("ETCD_PEER_KEY_FILE", peer.keyFile);
+  expect((await runOnMachine()).code).toBe(0);
+});

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { tryWildcard } from "#cli/doctor/dry-run/wildcard.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 
-test.skipIf(!HAS_OPENSSL).for([
+test.for([
   ["DNS:*.a.test", "127.0.0.1", "--peer-client-cert-auth", ["error"]],
   ["DNS:*.a.test", "member.invalid", "--peer-client-cert-auth", ["unchecked"]],
   ["DNS:*.a.test,IP:127.0.0.1", "127.0.0.1", "--peer-client-cert-auth", []],

@@ -21,7 +21,7 @@ import { must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { damageJoinUrl, revealsSecret } from "#test/support/damage-join-url.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
@@ -279,7 +279,7 @@ test("every method rejects with the reason of its signal", async () => {
   expect(results).toEqual(results.map(() => ({ status: "rejected", reason: "no longer needed" })));
 });
 
-test.skipIf(!HAS_OPENSSL)("the TLS files apply to creating a token and to registering", async () => {
+test("the TLS files apply to creating a token and to registering", async () => {
   const { caFile, issue } = makeAuthority();
   const { certFile, keyFile } = issue("service", 1, "IP:127.0.0.1");
   const server = await serve({

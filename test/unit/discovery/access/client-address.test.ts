@@ -1,11 +1,12 @@
 /** Client addresses: X-Forwarded-For is read from the right while the proxies are trusted. */
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
-import { networkInterfaces } from "node:os";
 import { expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { ipv6Loopback, loopbackNetwork } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { fakeConnection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 
@@ -49,7 +50,8 @@ test.each([
   expect(resolveClient(trusted, socket, header)).toBe(client);
 });
 
-test("a local client is recorded as 127.0.0.1, whichever of the server's addresses it connects from", async () => {
+test("a local client is recorded as 127.0.0.1, whichever of the server's addresses it connects from", async (context) => {
+  requireFound(context, loopbackNetwork);
   const { createToken, server, discovery } = await openServer(
     {},
     { listen: ["127.0.0.1", "127.0.0.2"].map((host) => ({ scheme: "http", host, port: 0 })) },
@@ -144,9 +146,8 @@ test.for([
   },
 );
 
-test("a call from an IPv6 address of this machine is recorded as 127.0.0.1", ({ skip }) => {
-  const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  skip(!addresses.some(({ address }) => address === "::1"), "this machine has no IPv6");
+test("a call from an IPv6 address of this machine is recorded as 127.0.0.1", (context) => {
+  requireFound(context, ipv6Loopback);
   expect(new ClientAddresses([]).getCallAddress({ remoteAddress: "[::1]:1234", metadataAll: () => [] })).toBe(
     "127.0.0.1",
   );

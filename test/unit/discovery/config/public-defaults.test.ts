@@ -3,6 +3,7 @@ import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:http2";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
@@ -14,6 +15,8 @@ import { ensureSelfSigned } from "#net/pki/self-signed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const HOST = "discovery.example.com";
+const ADDRESSES = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+const WILDCARD = ADDRESSES.some(({ family }) => family === "IPv6") ? "[::]" : "0.0.0.0";
 const read = (flags: readonly string[], environment = {}) =>
   must(readServeOptions([`--public=${HOST}`, ...flags], environment), () => "no options");
 
@@ -63,7 +66,7 @@ test.each([
   ["--acme-eab-hmac-key-file=f", "needs --acme-eab-kid"],
   ["--listen-http=http://:80 --acme-eab-kid=a", "--acme-eab-kid needs --public and an https"],
   ["--listen-http=https://:443", "--public needs port 80"],
-  ["--cert-file=c", "https://[::]:443 needs --cert-file and --key-file"],
+  ["--cert-file=c", `https://${WILDCARD}:443 needs --cert-file and --key-file`],
   ["--client-cert-auth --trusted-ca-file=ca", "--client-cert-auth needs --cert-file"],
 ])("--public with %s is rejected", (flags, message) => {
   expect(() => read(flags.split(" "))).toThrow(message);

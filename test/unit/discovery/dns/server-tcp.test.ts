@@ -5,6 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { TCP_LIMITS, type TcpHandler, type TcpLimits, TcpServer } from "#discovery/dns/server-tcp.ts";
 import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { loopbackNetwork } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { TcpClient, withLength } from "./support/ask.ts";
 
@@ -205,7 +207,8 @@ test("at the connection limit, the least recently used connection is closed for 
   expect(tcp.connections).toBe(2);
 });
 
-test("at the connection limit, the heaviest network loses a connection, not the quietest client", async () => {
+test("at the connection limit, the heaviest network loses a connection, not the quietest client", async (context) => {
+  requireFound(context, loopbackNetwork);
   const { tcp } = await serve(echo, { connectionsMax: 3 });
   const { port } = tcp.server.address() as AddressInfo;
   const openFrom = async (localAddress: string): Promise<TcpClient> => {

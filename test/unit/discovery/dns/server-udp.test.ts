@@ -1,6 +1,8 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { bindUdp } from "#discovery/dns/server.ts";
 import { type UdpHandler, UdpServer } from "#discovery/dns/server-udp.ts";
+import { findLoopback } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { UdpClient } from "./support/ask.ts";
 
 async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer; client: UdpClient }> {
@@ -12,7 +14,8 @@ async function serve(host: string, answer: UdpHandler): Promise<{ udp: UdpServer
 }
 
 describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
-  test("delivers immediate and delayed replies, and sends none for an ignored message", async () => {
+  test("delivers immediate and delayed replies, and sends none for an ignored message", async (context) => {
+    requireFound(context, findLoopback(host));
     const { udp, client } = await serve(host, (query, from) => {
       expect(from).toBe(host);
       if (query[0] === 0) return undefined;
@@ -25,7 +28,8 @@ describe.each(["127.0.0.1", "::1"])("the UDP server on %s", (host) => {
     expect(client.waiting).toBe(0);
   });
 
-  test("answers a burst from two clients with each reply to its own client", async () => {
+  test("answers a burst from two clients with each reply to its own client", async (context) => {
+    requireFound(context, findLoopback(host));
     const senders = new Set<string>();
     const { udp, client } = await serve(host, (query, from) => {
       senders.add(from);

@@ -1,14 +1,17 @@
 /** The whole DNS server over real sockets, to test how its parts work together. */
 
-import { createSocket } from "node:dgram";
+import { createSocket, Socket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import dnsPacket from "dns-packet";
 import * as fc from "fast-check";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import { findLoopback, loopbackNetwork } from "#test/support/host/features.ts";
+import { UNKNOWN_HOST } from "#test/support/host/unknown-host.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
@@ -16,7 +19,8 @@ import { getTokenDomain } from "../support/token-label.ts";
 import { decode, encodeQuery, isTruncated, readRcode, TcpClient } from "./support/ask.ts";
 import { addressesIn, optionsFor, start, tcp, udp } from "./support/running-server.ts";
 
-test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) => {
+test.for(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host, context) => {
+  requireFound(context, findLoopback(host));
   const { at, dns } = await start({ listen: [{ host, port: 0 }] });
   expect(at.host).toBe(host);
   expect(addressesIn(await udp(at).ask(encodeQuery("infra0.example.com", "A")))).toEqual(["10.0.1.10"]);
@@ -26,20 +30,36 @@ test.each(["127.0.0.1", "::1"])("UDP and TCP on %s share a port", async (host) =
   expect(dns.stats).toMatchObject({ udpQueries: 1, tcpQueries: 1, tcpConnections: 1 });
 });
 
-test.each([["0.0.0.0"], ["::"], ["0.0.0.0", "::"], ["0.0.0.0", "::1"]].map((hosts) => ({ hosts })))(
-  "a server on $hosts answers over IPv4 and IPv6",
-  async ({ hosts }) => {
-    const port = await getFreePort();
-    await start({ listen: hosts.map((host) => ({ host, port })) });
-    const query = encodeQuery("infra0.example.com", "A");
-    for (const host of ["127.0.0.1", "::1"]) {
+describe.each(["0.0.0.0", "::", "0.0.0.0 and ::", ":: and 0.0.0.0", "0.0.0.0 and ::1"])(
+  "a server on %s",
+  (listed) => {
+    test.for(["127.0.0.1", "::1"])("answers at %s", async (host, context) => {
+      const hosts = listed.split(" and ");
+      requireFound(context, findLoopback(host, ...hosts));
+      const port = await getFreePort();
+      await start({ listen: hosts.map((each) => ({ host: each, port })) });
+      const query = encodeQuery("infra0.example.com", "A");
       expect(addressesIn(await (await tcp({ host, port })).ask(query))).toEqual(["10.0.1.10"]);
       expect(addressesIn(await udp({ host, port }).ask(query))).toEqual(["10.0.1.10"]);
-    }
+    });
   },
 );
 
-test("the server listens on several addresses, including those of a host name", async () => {
+test.for([["::"], ["::", "0.0.0.0"]].map((hosts) => ({ hosts })))(
+  "a server on $hosts listens on IPv4 if the kernel has no IPv6",
+  async ({ hosts }) => {
+    vi.spyOn(Socket.prototype, "bind").mockImplementationOnce(function (this: Socket) {
+      this.emit("error", Object.assign(new Error("no IPv6"), { code: "EAFNOSUPPORT" }));
+      return this;
+    });
+    const port = await getFreePort();
+    const { at } = await start({ listen: hosts.map((host) => ({ host, port })) });
+    expect(at).toEqual({ host: "0.0.0.0", port });
+  },
+);
+
+test("the server listens on several addresses, including those of a host name", async (context) => {
+  requireFound(context, loopbackNetwork);
   const { dns } = await start({
     listen: [
       { host: "localhost", port: 0 },
@@ -192,7 +212,8 @@ describe("the DNS server fails to start", () => {
     await expect(starting).rejects.toThrow(`--listen-dns 127.0.0.1:${port} (TCP): the port is in use`);
   });
 
-  test("when its second address is in use, and releases the first", async () => {
+  test("when its second address is in use, and releases the first", async (context) => {
+    requireFound(context, loopbackNetwork);
     const { at } = await start();
     const registry = new FakeDiscovery();
     const starting = DnsServer.start(
@@ -217,10 +238,10 @@ describe("the DNS server fails to start", () => {
 
   test("on a host name that does not resolve", async () => {
     const starting = DnsServer.start(
-      optionsFor(new FakeDiscovery(), { listen: [{ host: "no-such-host.invalid", port: 0 }] }),
+      optionsFor(new FakeDiscovery(), { listen: [{ host: UNKNOWN_HOST, port: 0 }] }),
     );
     await expect(starting).rejects.toThrow(
-      '--listen-dns: "no-such-host.invalid" is neither an IP address nor a name',
+      `--listen-dns: "${UNKNOWN_HOST}" is neither an IP address nor a name`,
     );
   });
 });

@@ -10,7 +10,7 @@ import { KV } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { FLAG, FRAME, type Frame, fields, frame, get, PREFACE, parseFrames, reset } from "./frames.ts";
 import { type Client, encodeRegistration, openClient } from "./http2-client.ts";
@@ -387,7 +387,7 @@ describe("shutdown", () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)("over TLS (needs openssl)", () => {
+describe("over TLS (needs openssl)", () => {
   test("ALPN selects HTTP/2 only for a client that does not offer HTTP/1.1", async () => {
     const authority = makeAuthority();
     const tls = await openServerTls(

@@ -5,6 +5,8 @@ import { expect, test } from "vitest";
 import { startHttpServer } from "#discovery/http/server.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { ipv6Loopback } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { holdRegistrations } from "./slow-registrations.ts";
 import { formatRegistration, openServer, openWire, type ServerHarness } from "./socket.ts";
@@ -374,7 +376,8 @@ test("when one of several listen addresses fails, none is left open", async () =
   await expect(openWire(port)).rejects.toThrow("ECONNREFUSED");
 });
 
-test("several addresses serve one registry, including IPv6", async () => {
+test("several addresses serve one registry, including IPv6", async (context) => {
+  requireFound(context, ipv6Loopback);
   const harness = await openServer(
     {},
     {

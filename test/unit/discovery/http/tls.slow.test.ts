@@ -7,7 +7,7 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
 import type { ServerTls } from "#net/pki/tls.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
+import { type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
 async function open(
@@ -25,7 +25,7 @@ async function fetchCommonName(harness: ServerHarness, authority: TestAuthority)
   return String(CN);
 }
 
-describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
+describe("with certificates (needs openssl)", () => {
   test("the service serves HTTPS and returns https discovery URLs", async () => {
     const authority = makeAuthority();
     const { tls } = await open(authority.issue("one"));

@@ -4,11 +4,12 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { lockSegment } from "#etcd-core/wal/segment-file.ts";
+import { findProgram, requireFound } from "#test/support/lab/binaries.ts";
 
 const all = mkdtempSync(join(tmpdir(), "quorate-segment-"));
 afterAll(() => rmSync(all, { recursive: true, force: true }));
@@ -20,9 +21,6 @@ file = open(sys.argv[1], "r+b")
 fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 print("locked", flush=True)
 sys.stdin.read()`;
-
-const PYTHON = "/usr/bin/python3";
-const hasPython = statSync(PYTHON, { throwIfNoEntry: false }) !== undefined;
 
 test.each([
   ["empty", Buffer.alloc(0)],
@@ -37,20 +35,18 @@ test.each([
   lock.close();
 });
 
-test.runIf(hasPython)(
-  "a segment lock excludes other processes, and fails while another process holds one",
-  async () => {
-    const path = join(all, "two.wal");
-    writeFileSync(path, Buffer.alloc(10_000));
-    const lock = lockSegment(path);
-    const contender = spawn(PYTHON, ["-c", HOLDER, path], { stdio: "ignore" });
-    expect(await once(contender, "exit")).toEqual([1, null]);
-    lock.close();
-    const holder = spawn(PYTHON, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
-    await once(holder.stdout, "data");
-    expect(() => lockSegment(path)).toThrow(`another process (possibly etcd) has locked ${path}`);
-    holder.stdin.end();
-    await once(holder, "exit");
-    lockSegment(path).close();
-  },
-);
+test("a segment lock excludes other processes, and fails while another process holds one", async (context) => {
+  const python = requireFound(context, findProgram("python3"));
+  const path = join(all, "two.wal");
+  writeFileSync(path, Buffer.alloc(10_000));
+  const lock = lockSegment(path);
+  const contender = spawn(python, ["-c", HOLDER, path], { stdio: "ignore" });
+  expect(await once(contender, "exit")).toEqual([1, null]);
+  lock.close();
+  const holder = spawn(python, ["-c", HOLDER, path], { stdio: ["pipe", "pipe", "inherit"] });
+  await once(holder.stdout, "data");
+  expect(() => lockSegment(path)).toThrow(`another process (possibly etcd) has locked ${path}`);
+  holder.stdin.end();
+  await once(holder, "exit");
+  lockSegment(path).close();
+});

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { findLocalAgent } from "#agent/api/local-agent.ts";
 import { openAgentAccess, openMemberAccess } from "#agent/api/operator-access.ts";
 import { writePortRecord } from "#agent/api/port-record.ts";
@@ -25,6 +25,8 @@ import { collectServiceFiles, restoreServiceFiles } from "#discovery/registry/sq
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { readForeignFile, withPinnedFolder } from "#lib/files/foreign-files.ts";
 import { createAuthority, getKeyPairFiles, issuePair, renewCertificate } from "#net/pki/authority.ts";
+import { linux, rootUser } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const USER = 54_321;
@@ -59,7 +61,12 @@ async function createSite() {
 
 type Site = Awaited<ReturnType<typeof createSite>>;
 
-describe.runIf(process.geteuid?.() === 0 && process.platform === "linux")("root in a user's folder", () => {
+describe("root in a user's folder", () => {
+  beforeEach((context) => {
+    requireFound(context, linux);
+    requireFound(context, rootUser);
+  });
+
   test.for<[string, (site: Site) => unknown]>([
     [
       "the directory for credentials",

@@ -4,6 +4,7 @@ import { createServer as createTcpServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { HttpClient } from "#net/client/outside-client.ts";
 import { UnreachableError } from "#net/client/unreachable-error.ts";
+import { UNKNOWN_HOST } from "#test/support/host/unknown-host.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 const NO_TLS = { caFile: "", certFile: "", keyFile: "" };
@@ -152,7 +153,7 @@ describe("HttpClient explains the failure", () => {
   });
 
   test("when the host does not exist", async () => {
-    const request = client().request(new URL("http://no-such-host.invalid/"), {
+    const request = client().request(new URL(`http://${UNKNOWN_HOST}/`), {
       method: "GET",
       timeoutMs: 5000,
     });

@@ -28,7 +28,7 @@ import {
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
 import { readCertificates } from "#net/pki/key-pair.ts";
 import { createRevocationList, parseRevokedSerials } from "#net/pki/revocation-list.ts";
-import { HAS_OPENSSL } from "#test/support/certificates.ts";
+import { requireOpenssl } from "#test/support/certificates.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const NOW = new Date("2026-03-01T12:00:00Z");
@@ -272,9 +272,9 @@ test("the CA carries the entries of a crl.pem over to crl.der, and keeps both cu
   expect(readFileSync(pem, "utf8")).toMatch(/^-----BEGIN X509 CRL/);
 });
 
-describe.skipIf(!HAS_OPENSSL)("with openssl", () => {
+describe("with openssl", () => {
   const openssl = (folder: string, ...args: string[]): string =>
-    execFileSync("openssl", args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
+    execFileSync(requireOpenssl(), args, { cwd: folder, encoding: "utf8", stdio: "pipe" });
 
   test("certificates and revocation lists pass strict verification", async () => {
     const folder = emptyFolder();

@@ -4,13 +4,13 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { issueCertificate } from "#net/pki/certificate.ts";
 import { matchesHost, parseAlternativeNames } from "#net/pki/certificate-names.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 
 function certificate(name: string, names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue(name, 1, names).certFile));
 }
 
-describe.skipIf(!HAS_OPENSSL)("host name matching (needs openssl)", () => {
+describe("host name matching (needs openssl)", () => {
   test("accepts a certificate's DNS names, wildcards and IP addresses, and no others", () => {
     const one = certificate("c", "DNS:a.test,DNS:*.b.test,IP:10.0.0.1,IP:fd00::1");
     const hosts = ["a.test", "A.TEST", "x.b.test", "10.0.0.1", "fd00::1", "[fd00::1]", "fd00:0::1"];

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { checkRemoteHost, type HostResolver } from "#net/pki/remote-host.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 
 function certificate(names: string): X509Certificate {
   return new X509Certificate(readFileSync(makeAuthority().issue("member", 1, names).certFile));
@@ -18,7 +18,7 @@ function dns(reverse: Record<string, string[]>, forward: Record<string, string[]
 
 const nobody = dns({});
 
-describe.skipIf(!HAS_OPENSSL)("the check of a peer's address against its certificate (needs openssl)", () => {
+describe("the check of a peer's address against its certificate (needs openssl)", () => {
   test("accepts any address if the certificate has no alternative names", async () => {
     await expect(checkRemoteHost(certificate(""), "10.0.0.1", nobody)).resolves.toBeUndefined();
   });

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "#lib/log/logger.ts";
 import { checkNotRevoked, openRevocations } from "#net/pki/revocation.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority } from "#test/support/certificates.ts";
+import { type Issued, makeAuthority } from "#test/support/certificates.ts";
 
 const read = ({ certFile }: Issued): X509Certificate => new X509Certificate(readFileSync(certFile));
 
-describe.skipIf(!HAS_OPENSSL)("a revocation list (needs openssl)", () => {
+describe("a revocation list (needs openssl)", () => {
   test("in PEM or DER rejects only the listed certificates", async () => {
     const authority = makeAuthority();
     const good = authority.issue("good");

@@ -9,6 +9,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { formatRemoteAddress, joinHostPort } from "#lib/host-port.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import { getBoundAddress, type ListenAddress, listen } from "#net/server/listen.ts";
+import { findLoopback, ipv6Loopback } from "#test/support/host/features.ts";
+import { UNKNOWN_HOST } from "#test/support/host/unknown-host.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 
 async function open(address: ListenAddress, reusePort = false): Promise<Server> {
   const server = createServer();
@@ -27,11 +30,15 @@ function emptyFolder(): string {
   return folder;
 }
 
-test("listen binds IPv4 and IPv6 addresses, and prefers IPv4 for a host name", async () => {
+test("listen binds an IPv4 address, and prefers IPv4 for a host name", async () => {
   expect(getBoundAddress(await open({ host: "127.0.0.1", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
-  expect(getBoundAddress(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
   expect(getBoundAddress(await open({ host: "localhost", port: 0 }))).toMatch(/^127\.0\.0\.1:\d+$/);
   expect([joinHostPort("::", 1), joinHostPort("a.test", 1)]).toEqual(["[::]:1", "a.test:1"]);
+});
+
+test("listen binds an IPv6 address", async (context) => {
+  requireFound(context, ipv6Loopback);
+  expect(getBoundAddress(await open({ host: "::1", port: 0 }))).toMatch(/^\[::1\]:\d+$/);
 });
 
 test("listen explains a port in use, a foreign address and an unknown host", async () => {
@@ -42,7 +49,7 @@ test("listen explains a port in use, a foreign address and an unknown host", asy
   await expect(open({ host: "192.0.2.1", port: 0 })).rejects.toThrow(
     "this machine does not have that address",
   );
-  await expect(open({ host: "nowhere.invalid", port: 0 })).rejects.toThrow(
+  await expect(open({ host: UNKNOWN_HOST, port: 0 })).rejects.toThrow(
     /the name has no address|cannot be looked up now/,
   );
 });
@@ -79,20 +86,19 @@ test("listen rejects a socket path that is a regular file or lies in a missing d
   );
 });
 
-test("0.0.0.0 accepts IPv4 and IPv6 clients, each under its own address", async () => {
+test.for([
+  ["127.0.0.1", "127.0.0.0/24"],
+  ["::1", "::/48"],
+] as const)("0.0.0.0 accepts a client from %s under its own address", async ([host, network], context) => {
+  requireFound(context, findLoopback(host));
   const server = await open({ host: "0.0.0.0", port: 0 });
-  for (const [host, network] of [
-    ["127.0.0.1", "127.0.0.0/24"],
-    ["::1", "::/48"],
-  ] as const) {
-    const accepted = once(server, "connection");
-    const client = connect(getPort(server), host);
-    onTestFinished(() => void client.destroy());
-    await once(client, "connect");
-    const [socket] = (await accepted) as [Socket];
-    expect(formatRemoteAddress(socket)).toBe(joinHostPort(host, client.localPort ?? 0));
-    expect(identifyClient(socket.remoteAddress ?? "").network).toBe(network);
-  }
+  const accepted = once(server, "connection");
+  const client = connect(getPort(server), host);
+  onTestFinished(() => void client.destroy());
+  await once(client, "connect");
+  const [socket] = (await accepted) as [Socket];
+  expect(formatRemoteAddress(socket)).toBe(joinHostPort(host, client.localPort ?? 0));
+  expect(identifyClient(socket.remoteAddress ?? "").network).toBe(network);
 });
 
 test.each(["0.0.0.0", "::"])("%s listens on IPv4 if the machine has no IPv6", async (host) => {

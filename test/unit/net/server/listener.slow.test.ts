@@ -12,8 +12,9 @@ import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { openServerTls, type ServerTlsOptions } from "#net/pki/server-tls.ts";
 import { type ListenerOptions } from "#net/server/listener.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serve } from "#test/unit/etcd-api/server/support/serving.ts";
 import { LIMITS, type Opened, openListener } from "./open-listener.ts";
 
@@ -225,7 +226,7 @@ describe("a listener without TLS", () => {
   });
 
   test("serves HTTP on a socket file", async () => {
-    const { folder } = HAS_OPENSSL ? makeAuthority() : { folder: process.cwd() };
+    const folder = createTemporaryFolder();
     const path = join(folder, "listener.sock");
     const listener = await openListener({ address: { path } });
     expect(listener.urls).toEqual([`unix://${path}`]);
@@ -311,7 +312,7 @@ describe("closing a listener", () => {
   });
 });
 
-describe.skipIf(!HAS_OPENSSL)("a listener with TLS (needs openssl)", () => {
+describe("a listener with TLS (needs openssl)", () => {
   async function openWithTls(
     options: Partial<ListenerOptions> = {},
     more: Partial<ServerTlsOptions> & { readonly mutual?: boolean } = {},

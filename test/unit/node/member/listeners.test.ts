@@ -19,6 +19,7 @@ import {
 } from "#node/member/listeners.ts";
 import { openTlsSide } from "#node/member/node-tls.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
+import { getFreePort } from "#test/support/ports.ts";
 
 /** These tests never read the files, so they need not exist. */
 const CERTIFICATES = ["--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"];
@@ -116,7 +117,10 @@ test("a client listener serves HTTP/1.1 and HTTP/2 on one port", async () => {
 });
 
 test("with --listen-client-http-urls, those URLs serve only HTTP/1.1 and the others only gRPC", async () => {
-  const flags = ["--listen-client-urls=http://127.0.0.1:0", "--listen-client-http-urls=http://[::1]:0"];
+  const flags = [
+    "--listen-client-urls=http://127.0.0.1:0",
+    `--listen-client-http-urls=http://127.0.0.1:${await getFreePort()}`,
+  ];
   const [grpc = "", http = ""] = await trackListeners(
     openClientListeners(config(...flags), NO_TLS, SERVING, silentLogger),
   );

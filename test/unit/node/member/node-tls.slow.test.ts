@@ -10,7 +10,7 @@ import type { ServerTls, TlsSide } from "#net/pki/tls.ts";
 import { describeTlsError } from "#net/pki/tls-error.ts";
 import { TlsAcceptor } from "#net/server/tls-handshake.ts";
 import { openTlsSide, type SideOptions } from "#node/member/node-tls.ts";
-import { HAS_OPENSSL, type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
+import { type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 
 let lines: string[] = [];
@@ -78,7 +78,7 @@ function mustServe({ server }: TlsSide): ServerTls {
   return server;
 }
 
-describe.skipIf(!HAS_OPENSSL)("with certificates (needs openssl)", () => {
+describe("with certificates (needs openssl)", () => {
   test("members with the same CA connect to each other, and reject certificates of another CA", async () => {
     const ours = makeAuthority();
     const theirs = makeAuthority();

@@ -12,7 +12,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createLogger } from "#lib/log/logger.ts";
 import { type MemberRequest, requestMember } from "#net/client/http-client.ts";
 import { type Proxy, startProxy } from "#node/proxy/start.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTestAuthority, listTlsFlags } from "../authority.ts";
@@ -218,7 +218,7 @@ test("malformed requests neither stop the proxy nor mark a member as failed", as
   expect(proxy.lines.join("")).not.toContain("marked endpoint unavailable");
 });
 
-test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2", async () => {
+test("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2", async () => {
   const authority = makeAuthority();
   const { certFile, keyFile } = authority.issue("proxy");
   const member = await openCluster();
@@ -241,23 +241,20 @@ test.skipIf(!HAS_OPENSSL)("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2"
   expect(socket.alpnProtocol).toBe("http/1.1");
 });
 
-test.skipIf(!HAS_OPENSSL)(
-  "the proxy only trusts a peer with --peer-trusted-ca-file or --peer-auto-tls",
-  async () => {
-    const { caFile, issue } = makeAuthority();
-    const { certFile, keyFile } = issue("peer");
-    const member = await openCluster();
-    const keyPair = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
-    const peer = createTlsServer(keyPair, (socket) => member.server.emit("connection", socket));
-    await once(peer.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => void peer.close());
-    const peerUrls = [`https://127.0.0.1:${(peer.address() as AddressInfo).port}`];
+test("the proxy only trusts a peer with --peer-trusted-ca-file or --peer-auto-tls", async () => {
+  const { caFile, issue } = makeAuthority();
+  const { certFile, keyFile } = issue("peer");
+  const member = await openCluster();
+  const keyPair = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const peer = createTlsServer(keyPair, (socket) => member.server.emit("connection", socket));
+  await once(peer.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void peer.close());
+  const peerUrls = [`https://127.0.0.1:${(peer.address() as AddressInfo).port}`];
 
-    expect(await text(await start(peerUrls))).not.toBe("got");
-    expect(await text(await start(peerUrls, [`--peer-trusted-ca-file=${caFile}`]))).toBe("got");
-    expect(await text(await start(peerUrls, ["--peer-auto-tls"]))).toBe("got");
-  },
-);
+  expect(await text(await start(peerUrls))).not.toBe("got");
+  expect(await text(await start(peerUrls, [`--peer-trusted-ca-file=${caFile}`]))).toBe("got");
+  expect(await text(await start(peerUrls, ["--peer-auto-tls"]))).toBe("got");
+});
 
 test("the proxy connects to members with its client TLS flags, or with its peer flags if it has none", async () => {
   const trusted = await (await createTestAuthority()).issue("trusted");

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { getAgentFolder } from "#agent/member/data/data-location.ts";
 import { ChildProgram } from "#agent/member/process/child-program.ts";
 import { identifyProcess, isRunning, signalProcess, stopOrphan } from "#agent/member/process/orphan.ts";
@@ -11,6 +11,8 @@ import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
 import { silentLogger } from "#lib/log/logger.ts";
+import { linux } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 import { eventually, observe } from "#test/support/lab/eventually.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
@@ -35,7 +37,9 @@ async function startWrapped() {
   return { folder, program, member, inner };
 }
 
-describe.runIf(process.platform === "linux")("a member that a script has started without exec", () => {
+describe("a member that a script has started without exec", () => {
+  beforeEach((context) => requireFound(context, linux));
+
   test("ends when the agent shuts down", async () => {
     const { member, inner } = await startWrapped();
     await member.shutDown();

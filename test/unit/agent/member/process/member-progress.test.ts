@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { MemberProgress, measureWork, type ProcessWork } from "#agent/member/process/member-progress.ts";
 import type { MemberStatus } from "#agent/rules/machine-status.ts";
+import { linux } from "#test/support/host/features.ts";
+import { requireFound } from "#test/support/lab/binaries.ts";
 
 const CLUSTER = { clusterId: "c1", members: [] };
 const STARTING: MemberStatus = { role: "starting", serves: false };
@@ -41,7 +43,8 @@ test("a member that has just been started is advancing", () => {
   expect(new MemberProgress(0).update(STARTING, () => ({ cpuMs: 0, diskBytes: 0 }), 2000)).toBe(true);
 });
 
-test.runIf(process.platform === "linux")("the CPU time of a process is what it reports itself", () => {
+test("the CPU time of a process is what it reports itself", (context) => {
+  requireFound(context, linux);
   const { user, system } = process.cpuUsage();
   const { cpuMs } = measureWork([process.pid, undefined]);
   expect(Math.abs(cpuMs - (user + system) / 1000)).toBeLessThan(500);

@@ -7,7 +7,7 @@ import { withOwnCredentials } from "#agent/tls/own-credentials.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
 
@@ -93,17 +93,14 @@ test("a proxy does not lend its certificate to a plain listener", () => {
   expect(() => apply(line)).toThrow("use the cluster without a certificate");
 });
 
-test.skipIf(!HAS_OPENSSL)(
-  "the agent takes only those of etcd's files that fit, and its own flags win",
-  () => {
-    const { caFile, issue } = makeAuthority();
-    const peer = issue("peer");
-    const server = makeAuthority().issue("public");
-    const line = `--trusted-ca-file=${caFile} --cert-file=${server.certFile} --key-file=${server.keyFile} --peer-cert-file=${peer.certFile} --peer-key-file=${peer.keyFile}`;
-    expect(withOwnCredentials(read(line)).settings.credentials).toMatchObject({
-      cacert: "",
-      cert: peer.certFile,
-    });
-    expect(withOwnCredentials(read(line, { ETCDCTL_CERT: "own" })).settings.credentials.cert).toBe("own");
-  },
-);
+test("the agent takes only those of etcd's files that fit, and its own flags win", () => {
+  const { caFile, issue } = makeAuthority();
+  const peer = issue("peer");
+  const server = makeAuthority().issue("public");
+  const line = `--trusted-ca-file=${caFile} --cert-file=${server.certFile} --key-file=${server.keyFile} --peer-cert-file=${peer.certFile} --peer-key-file=${peer.keyFile}`;
+  expect(withOwnCredentials(read(line)).settings.credentials).toMatchObject({
+    cacert: "",
+    cert: peer.certFile,
+  });
+  expect(withOwnCredentials(read(line, { ETCDCTL_CERT: "own" })).settings.credentials.cert).toBe("own");
+});

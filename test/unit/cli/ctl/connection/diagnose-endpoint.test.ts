@@ -7,7 +7,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { diagnoseEndpoint } from "#cli/ctl/connection/diagnose-endpoint.ts";
 import { openTlsFiles } from "#net/pki/client-tls.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 
@@ -80,7 +80,7 @@ test("ctl's hint names the proxy from HTTPS_PROXY", async () => {
   );
 });
 
-test.skipIf(!HAS_OPENSSL)("ctl's hints explain each kind of TLS misconfiguration", async () => {
+test("ctl's hints explain each kind of TLS misconfiguration", async () => {
   const authority = makeAuthority();
   const { certFile, keyFile } = authority.issue("server");
   const own = { cert: readFileSync(certFile), key: readFileSync(keyFile) };

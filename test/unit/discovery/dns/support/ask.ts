@@ -38,7 +38,8 @@ export class UdpClient {
 
   constructor(to: HostPort) {
     this.#to = to;
-    this.#socket = createSocket(to.host.includes(":") ? "udp6" : "udp4");
+    // macOS cannot send a datagram that is larger than the buffer, which has 9 kB by default.
+    this.#socket = createSocket({ type: to.host.includes(":") ? "udp6" : "udp4", sendBufferSize: 2 ** 18 });
     this.#socket.on("message", (answer) => {
       this.#answers.push(answer);
       for (const wake of this.#wake) wake();

@@ -2,9 +2,9 @@ import { expect, test, vi } from "vitest";
 import { connectStore } from "#discovery/registry/etcd/connect-store.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
-import { HAS_OPENSSL, makeAuthority } from "#test/support/certificates.ts";
+import { makeAuthority } from "#test/support/certificates.ts";
 
-test.skipIf(!HAS_OPENSSL).for(["--store-cacert", "--store-cert"])(
+test.for(["--store-cacert", "--store-cert"])(
   "with only %s, a forged DNS answer cannot lead to a store without TLS",
   async (flag) => {
     const { caFile, issue } = makeAuthority();
