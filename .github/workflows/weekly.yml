@@ -33,7 +33,9 @@ jobs:
           - npm run test:release
           - npm run attacks
     runs-on: ubuntu-24.04
-    container: { image: "node:26-bookworm", options: --privileged --init }
+    container:
+      image: node:26-bookworm
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -43,6 +45,21 @@ jobs:
       - run: npm ci
       - run: ${{ matrix.command }}
         env: { TEST_REQUIRE_PROGRAMS: "true" }
+
+  other-machines:
+    strategy:
+      fail-fast: false
+      matrix:
+        machine: [container, laptop, server]
+        node: ["22", "24", "26"]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with: { node-version: "${{ matrix.node }}", cache: npm }
+      - run: npm ci
+      - run: sudo env "PATH=$PATH" scripts/other-machines.sh ${{ matrix.machine }}
 
   # Fixed seeds keep the other workflows steady, but only new ones find anything. Each job prints the seed that replays it.
   new-seeds:
