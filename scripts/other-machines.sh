@@ -115,6 +115,8 @@ hide_programs() {
   mkdir "$base/bin"
   ln -s /usr/bin/* "$base/bin"
   for pattern in "$@"; do find "$base/bin" -name "$pattern" -delete; done
+  # The tests add the folder of Node to their PATH, and conda-forge installs openssl there.
+  find "$(dirname "$(readlink "$base/node/node")")" -maxdepth 1 -name openssl -exec mount --bind /dev/null {} ';'
   test_environment+=(PATH="$base/node:$base/bin")
 }
 
