@@ -3,7 +3,7 @@
  * connection uses the certificate files as they are when it arrives.
  */
 
-import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
+import { type CipherGCMTypes, constants, createCipheriv, createHmac } from "node:crypto";
 import type { Socket } from "node:net";
 import type { SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { toError } from "#lib/errors.ts";
@@ -14,6 +14,10 @@ import { loadNodeTls } from "#lib/node-tls.ts";
 import { parseAlternativeNames } from "../pki/certificate-names.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { describeTlsError, UNKNOWN_AUTHORITY } from "../pki/tls-error.ts";
+import { chargeHello } from "./charge-hello.ts";
+
+/** Like etcd, allow only one handshake. Further ones would escape the scheduler and the memory budget. */
+const NO_RENEGOTIATION = { secureOptions: constants.SSL_OP_NO_RENEGOTIATION };
 
 export interface TlsAcceptorOptions {
   readonly tls: ServerTls;
@@ -41,6 +45,7 @@ export class TlsAcceptor {
     this.#material = tls.material();
     this.#server = loadNodeTls().createServer({
       ...this.#material,
+      ...NO_RENEGOTIATION,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,
       // With `ALPNProtocols`, each socket keeps a pooled copy of the list, and so a whole block of Node's buffer pool.
@@ -54,7 +59,7 @@ export class TlsAcceptor {
   /** Takes over an unread connection. */
   accept(raw: Socket): void {
     const material = this.#options.tls.material();
-    if (material !== this.#material) this.#server.setSecureContext(material);
+    if (material !== this.#material) this.#server.setSecureContext({ ...material, ...NO_RENEGOTIATION });
     this.#material = material;
     // Read the address once now. Node caches it, so it can still be logged after the connection has closed.
     formatRemoteAddress(raw);
@@ -69,6 +74,7 @@ export class TlsAcceptor {
       "connection",
       raw.once("close", () => timeout.clear()),
     );
+    chargeHello(raw);
   }
 
   /** Logs a client that never sent a whole first record. */
