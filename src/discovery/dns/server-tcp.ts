@@ -299,7 +299,7 @@ export function frame(message: Uint8Array): Buffer {
 
 /**
  * Splits a byte stream into messages. It allocates for the bytes received, never for the announced length. Returned
- * messages stay valid, because the buffer is never overwritten.
+ * messages are copies, because a view would keep the whole buffer while its query waits for the registry.
  */
 export class DnsFrameReader {
   #bytes: Buffer = NO_BYTES;
@@ -321,7 +321,7 @@ export class DnsFrameReader {
     }
     // Doubling avoids quadratic copying when a message arrives byte by byte.
     if (this.#end + chunk.length > this.#bytes.length) {
-      const grown = Buffer.allocUnsafe(2 * (pending + chunk.length));
+      const grown = Buffer.allocUnsafeSlow(2 * (pending + chunk.length));
       this.#bytes.copy(grown, 0, this.#start, this.#end);
       this.#bytes = grown;
       this.#start = 0;
@@ -336,7 +336,8 @@ export class DnsFrameReader {
     if (this.pending < 2) return undefined;
     const length = this.#bytes.readUInt16BE(this.#start);
     if (this.pending < 2 + length) return undefined;
-    const message = this.#bytes.subarray(this.#start + 2, this.#start + 2 + length);
+    const message = Buffer.alloc(length);
+    this.#bytes.copy(message, 0, this.#start + 2);
     this.#start += 2 + length;
     // An idle connection must not keep a large buffer for the few bytes that are left in it.
     if (this.pending * SPARSE_FACTOR < this.#bytes.length) this.#shrink();

@@ -27,7 +27,7 @@ export interface HttpEnv {
     caller: Caller;
     /** The token that the path names. Only a token's routes set it. */
     token: Token;
-    /** Only for the middleware in admit.ts. */
+    /** Held until the handler returns (admit.ts). */
     slot: Slot;
     /** Reads a token for this client. @throws V2Rejection unavailable if the client disconnects. */
     findToken: (token: Token) => Promise<TokenLookup>;

@@ -58,7 +58,9 @@ export function customTokenRoutes(services: HttpServices, pages: BrowserPages): 
       // A founder polls the path of its PUT, and must get its response even if the registry cannot be read.
       const { token, key: id } = selectWrittenKey(c);
       const mayConfirm = isPoll(c, query) && isMemberId(id);
-      const confirmation = mayConfirm ? await serveOwnKeyPoll(services, token, { ...query, id }) : undefined;
+      const confirmation = mayConfirm
+        ? await serveOwnKeyPoll(services, c, token, { ...query, id })
+        : undefined;
       if (confirmation !== undefined) return confirmation;
       const { key } = await selectExistingKey(c);
       if (key === "") return readToken(services, c, pages);

@@ -37,6 +37,7 @@ const CONFIRMATION_WAIT_MS = 1000;
  */
 export async function serveOwnKeyPoll(
   { discovery, logger }: HttpServices,
+  c: HttpContext,
   token: Token,
   { id, waitIndex, recursive }: Poll,
 ): Promise<Response | undefined> {
@@ -45,8 +46,11 @@ export async function serveOwnKeyPoll(
   const timer = setTimeout(() => resolve(v2Response(200, "", discovery.baseIndex)), CONFIRMATION_WAIT_MS);
   discovery.confirm(token, id, waitIndex).then(
     ({ result: member, index }) => resolve(member && v2Response(200, formatEvent(token, member), index)),
-    // Leave the response to the timer, so that etcd does not retry in a busy loop.
-    (error: unknown) => logFailure(logger, "GET /:token/:member?wait=true", error),
+    // Leave the response to the timer, so that etcd does not retry in a busy loop. That wait needs no slot.
+    (error: unknown) => {
+      logFailure(logger, "GET /:token/:member?wait=true", error);
+      c.get("slot").release();
+    },
   );
   return promise.finally(() => clearTimeout(timer));
 }

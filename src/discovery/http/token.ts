@@ -212,7 +212,7 @@ export async function readMember(services: HttpServices, c: HttpContext, id: str
   if (isPoll(c, query) && isMemberId(id)) {
     checkNotSigned(c.get("token"));
     const poll = { ...query, id };
-    const confirmation = await serveOwnKeyPoll(services, c.get("token"), poll);
+    const confirmation = await serveOwnKeyPoll(services, c, c.get("token"), poll);
     return confirmation ?? servePoll(services, c, await findOpenToken(services, c, "poll"), poll);
   }
   const { cluster, index } = await findOpenToken(services, c);

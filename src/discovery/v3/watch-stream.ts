@@ -115,7 +115,9 @@ export class TokenWatchStream {
     if (this.#forgetPoll === undefined) {
       // Use Unavailable, because after any other code a waiting member repeats its watch in an endless loop.
       const error = new RpcError(Code.unavailable, polls.describeLimit(address));
-      setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
+      const timer = setTimeout(() => this.fail(error), REJECT_DELAY_MS).unref();
+      // The timer would keep a cancelled call in memory, which no charge counts any more.
+      stream.call.onCancel(() => clearTimeout(timer));
       return;
     }
     stream.onMessage((request) => this.#onRequest(request));

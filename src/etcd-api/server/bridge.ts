@@ -99,7 +99,8 @@ export class BridgeSocket extends Duplex {
   #timeout: NodeJS.Timeout | undefined;
 
   constructor(stream: BridgeStream, socket: Socket | TLSSocket) {
-    super();
+    // An unread body has to wait in the stream, which merges its pieces. Here, each byte could be a Buffer of its own.
+    super({ readableHighWaterMark: 1 });
     this.#stream = stream;
     this.remoteAddress = socket.remoteAddress;
     this.remotePort = socket.remotePort;

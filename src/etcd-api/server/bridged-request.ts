@@ -88,8 +88,8 @@ export class BridgedRequest extends Stream implements BridgeStream {
   }
 
   handleData(bytes: Uint8Array, from: number, to: number): void {
-    // Copy the bytes, because a view would keep the socket's whole read buffer alive.
-    if (this.hold(to - from)) this.#body.push(Buffer.from(bytes.subarray(from, to)));
+    // Copy the bytes, because a view would keep the socket's whole read buffer alive, and a Buffer a block of Node's pool.
+    if (this.hold(to - from)) this.#body.push(new Uint8Array(bytes.subarray(from, to)));
   }
 
   handleEnd(): void {
@@ -125,7 +125,8 @@ export class BridgedRequest extends Stream implements BridgeStream {
     this.release(length);
     this.restoreWindow();
     socket.markProgress();
-    socket.push(Buffer.concat(parts));
+    // The piece may stay unread, so it must not be part of the pool either.
+    socket.push(new Uint8Array(Buffer.concat(parts)));
   }
 
   handleServerWrite(bytes: Buffer, done: () => void): void {

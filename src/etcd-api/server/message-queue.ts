@@ -1,7 +1,7 @@
 /** The messages of one call that have been received but not yet delivered to its handler. */
 
-/** A message counts as at least this size, so that empty messages cannot pile up without a limit. */
-const COST_MIN = 128;
+/** The memory of a message besides its content. Without it, empty messages could pile up without a limit. */
+const OVERHEAD_BYTES = 384;
 
 export class MessageQueue {
   #messages: Uint8Array[] = [];
@@ -18,12 +18,12 @@ export class MessageQueue {
 
   push(message: Uint8Array): void {
     this.#messages.push(message);
-    this.#bytes += Math.max(message.length, COST_MIN);
+    this.#bytes += message.length + OVERHEAD_BYTES;
   }
 
   shift(): Uint8Array | undefined {
     const message = this.#messages.shift();
-    if (message !== undefined) this.#bytes -= Math.max(message.length, COST_MIN);
+    if (message !== undefined) this.#bytes -= message.length + OVERHEAD_BYTES;
     return message;
   }
 

@@ -5,6 +5,8 @@ import { concatBytes } from "./bytes.ts";
 /** Every `GROUP_CHUNKS` chunks are merged into one, unless together they are larger than `MERGED_BYTES_MAX`. */
 const GROUP_CHUNKS = 64;
 const MERGED_BYTES_MAX = 256 * 1024;
+/** A merged chunk below this size becomes part of the next group. */
+const MERGED_BYTES_MIN = 4096;
 
 export class BodyBuffer {
   #chunks: Uint8Array[] = [];
@@ -24,8 +26,9 @@ export class BodyBuffer {
     if (++this.#groupChunks < GROUP_CHUNKS) return;
     // `Buffer.concat` would take a short result from Node's pool, and so keep a whole block of it.
     if (this.#groupBytes <= MERGED_BYTES_MAX) chunks.push(concatBytes(chunks.splice(-GROUP_CHUNKS)));
-    this.#groupChunks = 0;
-    this.#groupBytes = 0;
+    const isSmall = this.#groupBytes < MERGED_BYTES_MIN;
+    this.#groupChunks = isSmall ? 1 : 0;
+    if (!isSmall) this.#groupBytes = 0;
   }
 
   /** Returns the content and empties the buffer. A single chunk is not copied. */

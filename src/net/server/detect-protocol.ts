@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from "node:net";
+import { concatBytes } from "#lib/bytes/bytes.ts";
 import { IoTimeout } from "#lib/io-timeout.ts";
 
 export type DetectedProtocol = "tls" | "http1" | "http2";
@@ -35,7 +36,8 @@ export function detectProtocol(
     socket.off("data", onData).off("end", disconnect).off("error", disconnect).off("close", cleanUp);
   };
   const onData = (chunk: Buffer): void => {
-    seen = seen === undefined ? chunk : Buffer.concat([seen, chunk]);
+    // `Buffer.concat` would keep a whole block of Node's pool while the connection waits.
+    seen = seen === undefined ? chunk : Buffer.from(concatBytes([seen, chunk]).buffer);
     const protocol = identifyProtocol(seen);
     if (protocol === undefined) return;
     cleanUp();

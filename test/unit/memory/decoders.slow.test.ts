@@ -21,6 +21,7 @@ import { decodeRequest } from "#discovery/v3/service.ts";
 import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import { Auth, KV, Watch } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { Writer } from "#etcd-api/proto/wire.ts";
+import { MessageQueue } from "#etcd-api/server/message-queue.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { parseForm } from "#net/web/parse-form.ts";
 
@@ -202,3 +203,13 @@ test("the measurement finds a unit that expands too much", () => {
     "~",
   ]);
 });
+
+test.for([0, 1, 100])(
+  "a gRPC message of %i bytes that waits to be decoded is charged what it takes",
+  (length) => {
+    const queue = new MessageQueue();
+    const beforeBytes = measureLiveBytes();
+    for (let n = 0; n < 20_000; n++) queue.push(new Uint8Array(length));
+    expect(measureLiveBytes() - beforeBytes).toBeLessThan(queue.bytes);
+  },
+);

@@ -58,3 +58,9 @@ test("the longest message can be read one byte at a time", () => {
 test("framing a message too long for its length prefix throws an InvariantError", () => {
   expect(() => frame(Buffer.alloc(65_536))).toThrow(InvariantError);
 });
+
+test("a message does not keep the buffer in which it arrived", () => {
+  const reader = new DnsFrameReader();
+  reader.push(Buffer.concat([frame(Buffer.alloc(40)), frame(Buffer.alloc(60_000))]));
+  expect(reader.next()?.buffer.byteLength).toBe(40);
+});

@@ -5,7 +5,9 @@ import { ActivityView } from "#discovery/http/browser/activity-view.ts";
 import { encodeMessage } from "#etcd-api/proto/codec.ts";
 import { KV, Watch } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
+import { EnvironmentError } from "#lib/errors.ts";
 import { LazyDocumentation } from "#net/web/lazy-documentation.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { message } from "#test/unit/etcd-api/server/support/frames.ts";
 import { openClient } from "./http2-client.ts";
 import { formatRegistration, openServer } from "./socket.ts";
@@ -83,6 +85,20 @@ test.for([
   await get(path);
   await expect.poll(() => prepare.mock.calls.length, OFTEN).toBe(1);
   await expectReady();
+});
+
+test("a founder's poll holds no slot while it pauses after a failure of the store", async () => {
+  const { get, path, discovery, expectReady } = await serve();
+  const failed = Promise.withResolvers<void>();
+  vi.spyOn(discovery, "confirm").mockImplementation(() => {
+    failed.resolve();
+    return Promise.reject(new EnvironmentError("disk_full", "the disk is full"));
+  });
+  stopClock("setTimeout", "clearTimeout");
+  const poll = await get(`${path}/abc?wait=true&waitIndex=3`);
+  await failed.promise;
+  await expectReady();
+  expect(poll.text()).toBe("");
 });
 
 test("an excessive declared length gets 413 before any of the body has arrived", async () => {

@@ -1,8 +1,11 @@
 /** One client's share of the service: what it may have open, and how many members it may register. */
 
+import { once } from "node:events";
 import { constants } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { TokenWatchStream } from "#discovery/v3/watch-stream.ts";
+import { stopClock } from "#test/support/stop-clock.ts";
 import { utf8, V3TestClient } from "#test/unit/discovery/v3/client.ts";
 import { fakeConnection, openHarness, readRejection } from "./harness.ts";
 import { openClient } from "./http2-client.ts";
@@ -135,6 +138,24 @@ test("a watch beyond the client limit ends with UNAVAILABLE", async () => {
   expect(await first.next()).toMatchObject({ created: true });
   second.send({ case: "createRequest", value });
   expect(await second.ended).toMatch(/^14 too many long polls and watches from your address/);
+});
+
+test("a watch beyond the client limit is forgotten as soon as it is cancelled", async () => {
+  const { url, polls } = await openServer();
+  const add = vi.spyOn(polls, "add").mockReturnValue(undefined);
+  const fail = vi.spyOn(TokenWatchStream.prototype, "fail");
+  const { send, session } = openClient(url);
+  stopClock("setTimeout", "clearTimeout");
+  const { stream, answer } = send("POST", "/etcdserverpb.Watch/Watch", null, {
+    "content-type": "application/grpc",
+  });
+  await once(session, "connect");
+  while (add.mock.calls.length === 0) await new Promise((resolve) => session.settings({}, resolve));
+  stream.close();
+  await answer;
+  await new Promise((resolve) => session.settings({}, resolve));
+  vi.advanceTimersByTime(2000);
+  expect(fail).not.toHaveBeenCalled();
 });
 
 test("a page's event stream beyond the client limit ends at once", async () => {

@@ -1,5 +1,6 @@
 /** HTTP/2 requests that are not gRPC, served by a listener as the discovery service does it. */
 import { once } from "node:events";
+import type { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { Setting } from "#etcd-api/server/http2/http2.ts";
 import { GrpcServer, type GrpcServerOptions } from "#etcd-api/server/server.ts";
@@ -129,4 +130,20 @@ test("an idle connection gets GOAWAY, but one with an open request does not", as
   expect(idle.listFrames("goAway").map(getFrameErrorCode)).toEqual(["noError"]);
   await waiting.roundTrip();
   expect(waiting.listFrames("goAway")).toEqual([]);
+});
+
+test("an unread body waits in its stream, and keeps no block of Node's buffer pool", async () => {
+  const bridged = Promise.withResolvers<Socket>();
+  const { url } = await open({}, { fallback: (socket) => bridged.resolve(socket) });
+  const { send, session } = openClient(url);
+  const { stream } = send("POST", "/", null, { "content-length": "100" });
+  const socket = await bridged.promise;
+  // Read the head, as a server does that then stops reading.
+  socket.read();
+  for (let sent = 0; sent < 20; sent++) {
+    await new Promise((resolve) => stream.write("a", resolve));
+    await new Promise((resolve) => session.settings({}, resolve));
+  }
+  expect(socket.readableLength).toBe(1);
+  expect((socket.read() as Buffer).buffer.byteLength).toBe(1);
 });
