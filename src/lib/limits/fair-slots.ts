@@ -5,7 +5,7 @@
  * could otherwise keep the slots from everybody else.
  */
 import { identifyClient } from "./client.ts";
-import { Lane } from "./scheduler.ts";
+import { type Lane, resumedLane } from "./scheduler.ts";
 
 export class FairSlots {
   /** The number of requests that have had to wait for a slot. */
@@ -71,12 +71,6 @@ export interface SlotRequest {
   /** Calls the listener when the client gives up, or at once if it already has. */
   onCancel(listener: (reason: Error) => void): void;
 }
-
-/**
- * The lane in which requests continue after they have waited for a slot. Like a proxy's, it stands for many networks, and
- * so has a share of the time that no client can take away.
- */
-const resumedLane = new Lane("slots", "proxy");
 
 /** One request's claim on a slot. A cancellation ends a wait, but only `release` frees a slot that has been taken. */
 export class Slot {

@@ -201,7 +201,7 @@ class Scheduler {
     this.#running = lane;
     this.#startedAt = now;
     const { usage } = lane.client;
-    if (lane !== ownLane) this.#priority.recordStart(usage, now);
+    if (lane !== ownLane && lane !== resumedLane) this.#priority.recordStart(usage, now);
     const isShort = this.#acceptTurns > 0 || this.#priority.mustYield(usage, now);
     this.#turnMs = isShort ? SHORT_TURN_MS : TURN_MS;
   }
@@ -238,7 +238,7 @@ class Scheduler {
     const { client } = lane;
     client.lanes.charge(lane, ms);
     this.#order.charge(client, ms);
-    this.#priority.recordWork(client.usage, now, ms);
+    if (lane !== resumedLane) this.#priority.recordWork(client.usage, now, ms);
     this.stats.usedMs += ms;
   }
 
@@ -416,6 +416,12 @@ function runSlice<T>(steps: Generator<void, T>): IteratorResult<void, T> {
 
 /** The lane of the process's own long work, such as compaction. */
 export const ownLane: Lane = new Lane("own");
+
+/**
+ * The lane in which requests continue after they have waited for a slot (fair-slots.ts). Like a proxy's, it has a share
+ * of the time that no client can take away. It is neither light nor heavy, because it works for clients of both kinds.
+ */
+export const resumedLane: Lane = new Lane("resumed", "proxy");
 
 /** A socket, or a request on one. */
 type LaneOwner = { readonly remoteAddress?: string | undefined } | { readonly socket: LaneOwner };

@@ -1,6 +1,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { getAddressLane, getLane, Lane, noteNewConnection, schedulerStats } from "#lib/limits/scheduler.ts";
+import {
+  getAddressLane,
+  getLane,
+  Lane,
+  noteNewConnection,
+  resumedLane,
+  schedulerStats,
+} from "#lib/limits/scheduler.ts";
 import { MANY_NETWORKS } from "#lib/limits/turn-order.ts";
 import { openListener } from "#test/unit/net/server/open-listener.ts";
 
@@ -489,4 +496,10 @@ test("a closed connection's lane drops its waiting work, but still settles its p
   expect([schedulerStats.waiting, abandoned.client.lanes.size]).toEqual([1, 0]);
   await turn;
   expect(work).not.toHaveBeenCalled();
+});
+
+test("requests that have waited for a slot never have to rest for a light client", () => {
+  const other = new Lane(newAddress());
+  for (const lane of [resumedLane, other]) lane.charge(100);
+  expect([resumedLane.client.usage.isHeavy, other.client.usage.isHeavy]).toEqual([false, true]);
 });
