@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { getBudgetAccount, getTransferredBytes } from "#lib/limits/memory-budget.ts";
+import { loadNodeTls } from "#lib/node-tls.ts";
 
 const DECODED_FACTOR = 48;
 /** A ClientHello with a post-quantum key fits, and is part of the fixed charge for TLS. */
@@ -12,6 +13,24 @@ const ORDINARY_HELLO_BYTES = 2048;
 const DECODED_BYTES_MAX = 4 * 1024 * 1024;
 /** A server that has sent no more than this may only have asked for another ClientHello (RFC 8446 §4.1.4). */
 const RETRY_REQUEST_BYTES_MAX = 100;
+const USUAL_GROUPS = ["X25519MLKEM768", "X25519", "P-256", "P-384", "P-521"];
+
+/**
+ * Returns the `ecdhCurve` with which a server accepts the key in any ordinary client's first ClientHello. Depending on
+ * the machine, OpenSSL would otherwise ask etcd for a second one, and that charge could get a booting member evicted.
+ */
+export function formatUsualGroups(): string {
+  return USUAL_GROUPS.filter(isSupportedGroup).join(":");
+}
+
+function isSupportedGroup(ecdhCurve: string): boolean {
+  try {
+    loadNodeTls().createSecureContext({ ecdhCurve, ca: [] });
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 /**
  * Call this right after handing the socket to the TLS server. From then on, OpenSSL reads the socket without waiting
@@ -19,8 +38,7 @@ const RETRY_REQUEST_BYTES_MAX = 100;
  */
 export function chargeHello(raw: Socket): void {
   const account = getBudgetAccount(raw);
-  // A node only charges the bytes that are waiting, and would take an idle client with this charge for a stalled one.
-  if (account?.budget.sizes === undefined) return;
+  if (account === undefined) return;
   let decodedBytes: number | undefined;
   const measure = (): number => {
     if (decodedBytes !== undefined) return decodedBytes;

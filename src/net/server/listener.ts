@@ -163,6 +163,7 @@ export class Listener {
         tls,
         protocols: listAlpnProtocols(options),
         handshakeMs: limits.headersMs,
+        chargesHello: options.budget?.sizes !== undefined,
         onRejected,
         onSecure: (socket) => this.#serveSecure(socket),
       });

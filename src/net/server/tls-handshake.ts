@@ -14,16 +14,15 @@ import { loadNodeTls } from "#lib/node-tls.ts";
 import { parseAlternativeNames } from "../pki/certificate-names.ts";
 import type { ServerTls } from "../pki/tls.ts";
 import { describeTlsError, UNKNOWN_AUTHORITY } from "../pki/tls-error.ts";
-import { chargeHello } from "./charge-hello.ts";
-
-/** Like etcd, allow only one handshake. Further ones would escape the scheduler and the memory budget. */
-const NO_RENEGOTIATION = { secureOptions: constants.SSL_OP_NO_RENEGOTIATION };
+import { chargeHello, formatUsualGroups } from "./charge-hello.ts";
 
 export interface TlsAcceptorOptions {
   readonly tls: ServerTls;
   /** The ALPN protocols, in order of preference. */
   readonly protocols: readonly string[];
   readonly handshakeMs: number;
+  /** Only for the service. A node would take an idle client with that charge for a stalled one. */
+  readonly chargesHello?: boolean;
   /** Called with etcd's log fields for each rejected client. */
   readonly onRejected: (fields: LogFields) => void;
   readonly onSecure: (socket: TLSSocket) => void;
@@ -37,15 +36,21 @@ export class TlsAcceptor {
   readonly #secrets = new WeakMap<TLSSocket, Buffer>();
   /** The handshake timeouts, keyed by the TCP socket. */
   readonly #timeouts = new WeakMap<Socket, IoTimeout>();
+  readonly #settings: SecureContextOptions;
   #material: SecureContextOptions;
 
   constructor(options: TlsAcceptorOptions) {
     const { tls } = options;
     this.#options = options;
     this.#material = tls.material();
+    this.#settings = {
+      // Like etcd, allow only one handshake. Further ones would escape the scheduler and the memory budget.
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+      ...(options.chargesHello === true && { ecdhCurve: formatUsualGroups() }),
+    };
     this.#server = loadNodeTls().createServer({
       ...this.#material,
-      ...NO_RENEGOTIATION,
+      ...this.#settings,
       requestCert: tls.clientCertAuth,
       rejectUnauthorized: tls.clientCertAuth,
       // With `ALPNProtocols`, each socket keeps a pooled copy of the list, and so a whole block of Node's buffer pool.
@@ -59,7 +64,7 @@ export class TlsAcceptor {
   /** Takes over an unread connection. */
   accept(raw: Socket): void {
     const material = this.#options.tls.material();
-    if (material !== this.#material) this.#server.setSecureContext({ ...material, ...NO_RENEGOTIATION });
+    if (material !== this.#material) this.#server.setSecureContext({ ...material, ...this.#settings });
     this.#material = material;
     // Read the address once now. Node caches it, so it can still be logged after the connection has closed.
     formatRemoteAddress(raw);
@@ -74,7 +79,7 @@ export class TlsAcceptor {
       "connection",
       raw.once("close", () => timeout.clear()),
     );
-    chargeHello(raw);
+    if (this.#options.chargesHello === true) chargeHello(raw);
   }
 
   /** Logs a client that never sent a whole first record. */

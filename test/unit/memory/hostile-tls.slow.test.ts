@@ -8,7 +8,7 @@ import { MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { openServerTls } from "#net/pki/server-tls.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
-import { openServer } from "./socket.ts";
+import { openServer } from "#test/unit/discovery/http/socket.ts";
 
 const MIB = 1024 * 1024;
 const CLIENT = { rejectUnauthorized: false };
@@ -29,18 +29,21 @@ function recordHello(options: ConnectionOptions): Promise<Buffer> {
   });
 }
 
-/** The client only sends a key for its first group, which servers do not accept by default. */
+/** The client only sends a key for its first group, which the service does not accept. */
 const NEEDS_RETRY = { ecdhCurve: "ffdhe4096:X25519" };
 
-test.for(["TLSv1.2", "TLSv1.3"] as const)(
-  "an ordinary %s handshake only costs the fixed charges",
-  async (maxVersion) => {
-    const server = await serve(MIB / 8);
-    const wire = await server.connect({ ...CLIENT, maxVersion });
-    wire.write("GET /readyz HTTP/1.1\r\nHost: q\r\n\r\n");
-    expect(await wire.waitFor(/\r\n\r\n/)).toContain("200 OK");
-  },
-);
+test.for([
+  ["TLS 1.2", { maxVersion: "TLSv1.2" }],
+  ["Node's defaults", {}],
+  ["the groups of etcd 3.5", { ecdhCurve: "X25519:P-256:P-384:P-521" }],
+  ["a key for P-256", { ecdhCurve: "P-256:P-384:X25519" }],
+  ["a key for P-384", { ecdhCurve: "P-384:P-256:X25519" }],
+] as const)("a handshake with %s only costs the fixed charges", async ([, options]) => {
+  const server = await serve(MIB / 8);
+  const wire = await server.connect({ ...CLIENT, ...options });
+  wire.write("GET /readyz HTTP/1.1\r\nHost: q\r\n\r\n");
+  expect(await wire.waitFor(/\r\n\r\n/)).toContain("200 OK");
+});
 
 test("a long ClientHello is charged for what OpenSSL can make of it, until its connection closes", async () => {
   const { budget, ...server } = await serve(10 * MIB);

@@ -8,9 +8,9 @@ import { getMethodPath } from "#etcd-api/proto/rpc-method.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { LazyDocumentation } from "#net/web/lazy-documentation.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
+import { openClient } from "#test/unit/discovery/http/http2-client.ts";
+import { formatRegistration, openServer } from "#test/unit/discovery/http/socket.ts";
 import { message } from "#test/unit/etcd-api/server/support/frames.ts";
-import { openClient } from "./http2-client.ts";
-import { formatRegistration, openServer } from "./socket.ts";
 
 const OFTEN = { interval: 2 };
 const PADDING = "x".repeat(9000);
