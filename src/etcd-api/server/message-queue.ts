@@ -1,7 +1,7 @@
 /** The messages of one call that have been received but not yet delivered to its handler. */
 
-/** The memory of a message besides its content. Without it, empty messages could pile up without a limit. */
-const OVERHEAD_BYTES = 384;
+/** A message counts as at least this size, because even an empty one takes a few hundred bytes of memory. */
+const COST_MIN = 512;
 
 export class MessageQueue {
   #messages: Uint8Array[] = [];
@@ -18,12 +18,12 @@ export class MessageQueue {
 
   push(message: Uint8Array): void {
     this.#messages.push(message);
-    this.#bytes += message.length + OVERHEAD_BYTES;
+    this.#bytes += Math.max(message.length, COST_MIN);
   }
 
   shift(): Uint8Array | undefined {
     const message = this.#messages.shift();
-    if (message !== undefined) this.#bytes -= message.length + OVERHEAD_BYTES;
+    if (message !== undefined) this.#bytes -= Math.max(message.length, COST_MIN);
     return message;
   }
 
