@@ -9,7 +9,7 @@ import { loadNodeTls } from "#lib/node-tls.ts";
 const DECODED_FACTOR = 48;
 /** A ClientHello with a post-quantum key fits, and is part of the fixed charge for TLS. */
 const ORDINARY_HELLO_BYTES = 2048;
-/** What the largest ClientHello can take, because its extensions are limited to 64 KiB (RFC 8446 §4.1.2). */
+/** No ClientHello takes more than this, because its extensions are limited to 64 KiB (RFC 8446 §4.1.2). */
 const DECODED_BYTES_MAX = 4 * 1024 * 1024;
 /** A server that has sent no more than this may only have asked for another ClientHello (RFC 8446 §4.1.4). */
 const RETRY_REQUEST_BYTES_MAX = 100;

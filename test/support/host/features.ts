@@ -1,5 +1,5 @@
 /**
- * What this machine has that another may lack. A test passes these to `requireFound`, as it does with a program.
+ * Features of this machine that another may lack. A test passes these to `requireFound`, as it does with a program.
  * `scripts/other-machines.sh` runs the tests without them.
  */
 import { existsSync } from "node:fs";
@@ -18,7 +18,7 @@ export const devFull = toFound(existsSync("/dev/full"), "this machine has no /de
 export const linux = toFound(process.platform === "linux", "this machine does not run Linux");
 export const rootUser = toFound(process.geteuid?.() === 0, "the tests do not run as root");
 
-/** What a row of a table needs in order to listen on these addresses, or to connect to them. */
+/** Returns the feature that a test needs to listen on these addresses, or to connect to them. */
 export function findLoopback(...hosts: readonly string[]): Found<undefined> {
   return hosts.includes("::1") ? ipv6Loopback : nothing;
 }

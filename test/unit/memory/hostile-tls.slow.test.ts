@@ -1,4 +1,4 @@
-/** What a client can make OpenSSL do and keep, which neither the scheduler nor the slots can see. */
+/** Tests the limits on TLS handshakes, which neither the scheduler nor the slots can see. */
 import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
