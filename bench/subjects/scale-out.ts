@@ -4,8 +4,7 @@
  */
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { scanTokens } from "#discovery/registry/etcd/scan.ts";
-import { getRecordCluster } from "#discovery/registry/etcd/token-record.ts";
-import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isSealed, type OpenCluster } from "#discovery/rules/cluster.ts";
 import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
 import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
 import { assert } from "#lib/assert.ts";
@@ -15,7 +14,7 @@ import { runAtRate } from "../load/at-rate.ts";
 import { bootstrap } from "../load/bootstraps.ts";
 import { runLoad } from "../load/run-load.ts";
 import { readCpuSeconds } from "../processes.ts";
-import { type Report, type Row, type Table } from "../report.ts";
+import type { Report, Row, Table } from "../report.ts";
 import { alternate, computeMedian } from "../rounds.ts";
 import { printProgress, type Run } from "../run.ts";
 import { type Etcd, startEtcd } from "../servers/etcd.ts";
@@ -274,15 +273,15 @@ function toTable(unit: string, setups: readonly Setup[], costs: readonly Cost[])
 }
 
 /** Returns any complete cluster of a registry. */
-async function readSample({ url }: Etcd, prefix: string): Promise<TokenCluster> {
+async function readSample({ url }: Etcd, prefix: string): Promise<OpenCluster> {
   const keyspace = new EtcdKeyspace(new EtcdClient({ endpoints: [url], probeKey: prefix }));
   try {
-    for await (const { record } of scanTokens(
+    for await (const { entry } of scanTokens(
       (query) => keyspace.range(query, TIMEOUT_MS),
       new Layout(prefix),
     )) {
-      const cluster = getRecordCluster(record);
-      if (cluster !== undefined && isSealed(cluster)) return cluster;
+      const cluster = entry?.state;
+      if (cluster?.kind === "open" && isSealed(cluster)) return cluster;
     }
     throw new EnvironmentError("benchmark_failed", `no cluster below ${prefix} is complete`);
   } finally {

@@ -4,8 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
-import { FORMAT, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
-import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { FORMAT, type TokenEntry } from "#discovery/registry/etcd/token-entry.ts";
+import type { OpenCluster, Token } from "#discovery/rules/cluster.ts";
 import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
 import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
 import type { Keyspace, TxnOperation } from "#etcd-api/client/keyspace.ts";
@@ -58,7 +58,7 @@ export interface LeaderCosts {
 export async function measureStoreLimit(
   run: Run,
   kind: NodeKind,
-  sample: TokenCluster,
+  sample: OpenCluster,
 ): Promise<{ readonly table: Table; readonly leader: LeaderCosts }> {
   const costs = [
     ...(await measureCluster(run, kind, sample, 1, [FULL_BATCHES, NO_BATCHES])),
@@ -91,7 +91,7 @@ function separateCosts(costs: readonly StoreCost[]): LeaderCosts {
 async function measureCluster(
   run: Run,
   kind: NodeKind,
-  sample: TokenCluster,
+  sample: OpenCluster,
   size: number,
   setups: readonly Setup[],
 ): Promise<StoreCost[]> {
@@ -127,7 +127,7 @@ async function replay(
   layout: Layout,
   setup: Setup,
   count: number,
-  sample: TokenCluster,
+  sample: OpenCluster,
 ): Promise<void> {
   const keyspaces = Array.from(
     { length: setup.frontEnds },
@@ -151,7 +151,7 @@ async function replay(
 }
 
 /** Returns the states that a token passes through: empty, and then two for each member. */
-function listVersions(sample: TokenCluster): readonly TokenCluster[] {
+function listVersions(sample: OpenCluster): readonly OpenCluster[] {
   return Array.from({ length: WRITES_PER_BOOTSTRAP }, (_, at) => ({
     ...sample,
     members: sample.members.slice(0, Math.ceil(at / 2)),
@@ -163,7 +163,7 @@ async function bootstrapBatch(
   keyspace: Keyspace,
   layout: Layout,
   batch: number,
-  versions: readonly TokenCluster[],
+  versions: readonly OpenCluster[],
 ): Promise<void> {
   const tokens = Array.from({ length: batch }, () => randomBytes(16).toString("hex") as Token);
   const reads = tokens.map((token): TxnOperation => ({ type: "range", key: layout.tokenKey(token) }));
@@ -171,8 +171,8 @@ async function bootstrapBatch(
   for (const [at, version] of versions.entries()) {
     const swaps = tokens.map((token): TxnOperation => {
       const key = layout.tokenKey(token);
-      const record = toRecord(token, version);
-      const success = layout.buildOperations(token, at === 0 ? undefined : record, record);
+      const entry = toEntry(token, version);
+      const success = layout.buildOperations(token, at === 0 ? undefined : entry, entry);
       return { type: "txn", compare: [{ key, modRevision }], success, failure: [{ type: "range", key }] };
     });
     const success: TxnOperation[] = [...swaps, { type: "put", key: layout.updated, value: "" }];
@@ -186,9 +186,8 @@ async function bootstrapBatch(
   }
 }
 
-function toRecord(token: Token, version: TokenCluster): TokenRecord {
+function toEntry(token: Token, version: OpenCluster): TokenEntry {
   return {
-    isHashed: true,
     format: FORMAT,
     index: 2,
     state: { ...version, token },

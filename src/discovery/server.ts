@@ -201,7 +201,7 @@ async function startDns({ options, discovery, metrics, budget, logger }: Core): 
     rateLimit: options.dnsRateLimit,
     secondaries: options.dnsSecondaries,
     allowTransfer: options.dnsAllowTransfer,
-    discovery,
+    tokens: discovery.tokens,
     budget,
     cacheBytes: options.memory.dnsCacheBytes,
     logger: logger.child({ caller: "discovery/dns" }),
@@ -250,7 +250,7 @@ async function startHttpAndGrpc(
     clientLimit,
     onClientLimit,
     waitTimeoutMs: options.waitTimeoutMs,
-    index: () => discovery.baseIndex,
+    index: () => discovery.tokens.baseIndex,
     logger,
   });
   return {

@@ -89,6 +89,7 @@ type ServiceCode =
   | "copy_differs"
   | "copy_failed"
   | "key_unusable"
+  | "record_damaged"
   | "registry_busy"
   | "registry_corrupt"
   | "registry_foreign"

@@ -3,6 +3,12 @@ import * as v from "valibot";
 
 export type Schema<T> = v.GenericSchema<unknown, T>;
 
+/** The type that a schema accepts, read-only at every level. */
+export type InferReadonly<S extends v.GenericSchema> = DeepReadonly<v.InferOutput<S>>;
+
+/** A branded string is also an object to the compiler, so it needs its own case. */
+type DeepReadonly<T> = T extends string ? T : { readonly [K in keyof T]: DeepReadonly<T[K]> };
+
 type Fields<T> = {
   readonly [K in keyof T]-?: Schema<T[K]> &
     (undefined extends T[K] ? { readonly type: "optional" } : unknown);

@@ -3,6 +3,7 @@
  * without a route, and test/unit/discovery/http/openapi.slow.test.ts for a parameter, header or response that differs from the real one.
  */
 
+import * as v from "valibot";
 import {
   EXTEND_PARAMETERS,
   LIST_PARAMETERS,
@@ -13,7 +14,7 @@ import { OWNER_KEY_HEADER } from "#discovery/http/context.ts";
 import { CUSTOM_SIZE_PARAMETERS } from "#discovery/http/custom-token.ts";
 import { EDIT_PARAMETERS } from "#discovery/http/members.ts";
 import { NEW_PARAMETERS } from "#discovery/http/new.ts";
-import type { ParameterSchema } from "#discovery/http/parameters.ts";
+import { NAMED_SETTINGS, type ParameterSchema } from "#discovery/http/parameters.ts";
 import { JSON_TYPE, type V2RejectionName } from "#discovery/http/responses.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { READ_MEMBER_PARAMETERS, READ_TOKEN_PARAMETERS, REGISTER_PARAMETERS } from "#discovery/http/token.ts";
@@ -24,6 +25,10 @@ import {
   REPLAYED_HEADER,
 } from "#discovery-api/messages/protocol.ts";
 import { integer, ref, type Schema, type Table, text, toParameterTable } from "./schemas.ts";
+
+/** A setting arrives as text, but OpenAPI describes the value that the text stands for. */
+const SETTING_VALUES = Object.fromEntries(NAMED_SETTINGS.map(({ parameter, schema }) => [parameter, schema]));
+const NEW_TABLE = toParameterTable(v.object({ ...NEW_PARAMETERS.entries, ...SETTING_VALUES }));
 
 export interface Operation {
   readonly id: string;
@@ -216,9 +221,9 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       path: "/new",
       summary: "Create a token",
       key: "newKey",
-      query: toParameterTable(NEW_PARAMETERS),
+      query: NEW_TABLE,
       form: {
-        ...toParameterTable(NEW_PARAMETERS),
+        ...NEW_TABLE,
         key: text("the key for --new-key, instead of `Authorization`"),
       },
       headers: {

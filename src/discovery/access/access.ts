@@ -140,14 +140,14 @@ export class Access {
    * `--require-owner-key`.
    * @throws RefusedError too_many_requests.
    */
-  authenticateOwner({ from, key }: RequestCredentials, { signed, ownerKeyHash }: TokenCluster): Caller {
-    const isProtected = signed !== undefined || ownerKeyHash !== undefined || this.#requiresOwnerKey;
+  authenticateOwner({ from, key }: RequestCredentials, { kind, ownerKeyHash }: TokenCluster): Caller {
+    const isProtected = kind === "signed" || ownerKeyHash !== undefined || this.#requiresOwnerKey;
     // Count a guess only if the response would reveal whether the key is an admin key.
     const isGuess = isProtected && !isOwnerKey(ownerKeyHash, key);
     const keyName = isGuess ? this.#findAdminName({ from, key }) : this.adminKeys?.findKeyName(key);
     if (keyName !== undefined) return { from, keyName };
     const authorize = (cluster: TokenCluster): void => {
-      if (cluster.signed !== undefined)
+      if (cluster.kind === "signed")
         rejectRequest("key_required", `the URL alone cannot change a signed token${describeWrongKey(key)}`, {
           advice: "use `quorate token delete JOIN_URL`, or an admin key",
         });

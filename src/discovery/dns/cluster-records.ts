@@ -99,7 +99,7 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
     [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
   );
   const chooseClientPort = (peer: Endpoint): number =>
-    cluster.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort);
+    cluster.settings.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort);
   for (const [member, all] of peers) {
     const servers = all.filter((peer) => peer.scheme === scheme);
     const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
@@ -114,7 +114,7 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
     if (clientName !== ownName && isName(clientName))
       addresses.push(...buildAddressSets(clientName, ttl, forClients));
   }
-  const srv = listSrvNames(site.origin, cluster.srvName).flatMap(([name, sources]): RRset[] => {
+  const srv = listSrvNames(site.origin, cluster.settings.srvName).flatMap(([name, sources]): RRset[] => {
     const set = [services, fallback]
       .flatMap((all) => sources.map((service) => all.get(service)))
       .find((each) => each?.size !== 0);
@@ -123,8 +123,8 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
   return [summary, ...srv, ...addresses];
 }
 
-function chooseTtl({ isDnsToken, isSealed }: PublishedCluster): number {
-  if (isDnsToken === true) return DNS_TOKEN_TTL_SECONDS;
+function chooseTtl({ kind, isSealed }: PublishedCluster): number {
+  if (kind === "dns") return DNS_TOKEN_TTL_SECONDS;
   return isSealed ? STABLE_TTL_SECONDS : FORMING_TTL_SECONDS;
 }
 

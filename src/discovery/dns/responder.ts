@@ -4,11 +4,11 @@ import { identifyNetwork } from "#lib/limits/client.ts";
 import { InFlightLimit } from "#lib/limits/in-flight-limit.ts";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { TokenCluster } from "../rules/cluster.ts";
+import { getExpiry, type TokenCluster } from "../rules/cluster.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
 import { type PublishedCluster, type RRset, toPublishedCluster } from "../rules/dns-records.ts";
 import { isWithin, normalizeDnsName } from "../rules/domain-name.ts";
-import type { Discovery } from "../service/service.ts";
+import type { LiveTokens } from "../service/live-tokens.ts";
 import { DnsCache, UNCHANGING, type Version } from "./cache.ts";
 import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
 import { findFirstExpiry, type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
@@ -37,12 +37,12 @@ import {
 export type Transport = "udp" | "tcp";
 
 export type ClusterSource = Pick<
-  Discovery,
+  LiveTokens,
   "index" | "findByLabel" | "findByDomain" | "hasDomainBelow" | "onChange"
 >;
 
 export interface ResponderOptions extends ZoneOptions {
-  readonly discovery: ClusterSource;
+  readonly tokens: ClusterSource;
   /** The port in `_etcd-client` records. */
   readonly clientPort: number;
   /** The memory for the cache, a positive integer. Default: `CACHE_BYTES_DEFAULT`. */
@@ -85,10 +85,10 @@ export class Responder {
   /** @throws UsageError for an invalid zone, domain or name server. */
   constructor(options: ResponderOptions) {
     this.#options = options;
-    this.#source = options.discovery;
+    this.#source = options.tokens;
     this.#cache = new DnsCache(options.cacheBytes);
     this.zones = buildZones(options);
-    this.#unsubscribe = options.discovery.onChange((change) => this.#invalidate(change), {
+    this.#unsubscribe = options.tokens.onChange((change) => this.#invalidate(change), {
       onReset: () => this.#cache.invalidateAll(),
     });
   }
@@ -158,7 +158,7 @@ export class Responder {
 
   /** Returns the cluster's own domain if it is served, or else the token's name in the first `--dns-zone`. */
   getDomain(cluster: TokenCluster): string | undefined {
-    const { domain } = cluster;
+    const { domain } = cluster.settings;
     if (domain !== undefined && findZone(this.zones, domain)?.holdsDomains === true) return domain;
     const zone = this.findZoneByName(normalizeDnsName(this.#options.zones[0] ?? "") ?? "");
     return zone && getOrigin(cluster, zone);
@@ -231,7 +231,7 @@ export class Responder {
     if (cached !== undefined) return () => cached;
     // Keep only what is published, because each waiting query may have read its own copy of a token with many proxies.
     const cluster = await this.#source[method](name).then(
-      (found) => found && { published: toPublishedCluster(found), expiresAt: found.expiresAt },
+      (found) => found && { published: toPublishedCluster(found), expiresAt: getExpiry(found) },
     );
     return () => {
       const builtMeanwhile = this.#cache.findRecords(key);
@@ -267,13 +267,13 @@ export class Responder {
       records: buildClusterRecords(cluster, { origin, labels, taken: zone.taken, clientPort }).filter(
         isAllowed,
       ),
-      names: listClusterNames(origin, cluster.srvName),
+      names: listClusterNames(origin, cluster.settings.srvName),
       expiresAt,
     });
     const parts: ClusterPart[] = [];
     const origin = zone.holdsTokens ? getOrigin(cluster, zone) : undefined;
     if (origin !== undefined) parts.push(buildPart(origin, "id"));
-    const { domain } = cluster;
+    const { domain } = cluster.settings;
     if (zone.holdsDomains && domain !== undefined && findZone(this.zones, domain) === zone) {
       parts.push(buildPart(domain, "name"));
     }
@@ -283,7 +283,7 @@ export class Responder {
   #invalidate({ before, after }: ClusterChange): void {
     const cluster = after ?? before;
     const label = cluster && getDnsLabel(cluster);
-    const domain = cluster?.domain;
+    const domain = cluster?.settings.domain;
     for (const zone of this.zones) {
       const isOwned = domain !== undefined && findZone(this.zones, domain) === zone;
       if (isOwned || (zone.holdsTokens && label !== undefined))

@@ -43,7 +43,7 @@ import { type TransferOptions, ZoneTransfers } from "./transfer.ts";
 import type { Zone } from "./zone.ts";
 
 export interface DnsOptions extends ResponderOptions {
-  readonly discovery: ResponderOptions["discovery"] & TransferOptions["discovery"];
+  readonly tokens: ResponderOptions["tokens"] & TransferOptions["tokens"];
   /** Each address serves UDP and TCP. Port 0 picks a port that is free for both. */
   readonly listen: readonly HostPort[];
   /** Skips an address that is in use or not ready, with a warning, as long as another address works. */
@@ -66,6 +66,7 @@ export interface DnsStats {
   /** UDP queries that got a truncated reply because of the rate limit. */
   readonly rateLimited: number;
   readonly transfers: ZoneTransfers["completed"];
+  readonly omittedTokens: number;
   readonly tcpConnections: number;
   readonly cache: ResponderStats;
 }
@@ -109,7 +110,7 @@ export class DnsServer {
     this.#udpQueries = new UdpQueries(this.#responder, options.rateLimit);
     this.#transfers = new ZoneTransfers({
       responder: this.#responder,
-      discovery: options.discovery,
+      tokens: options.tokens,
       allowed: new Networks([...options.allowTransfer, ...options.secondaries.map(({ host }) => host)]),
       logger: options.logger.child({ caller: "discovery/dns/transfer" }),
     });
@@ -126,6 +127,7 @@ export class DnsServer {
       tcpQueries: this.#tcpQueries,
       rateLimited: this.#udpQueries.stats.rateLimited,
       transfers: this.#transfers.completed,
+      omittedTokens: this.#transfers.omittedTokens,
       tcpConnections: this.#bound.reduce((sum, { tcp }) => sum + tcp.connections, 0),
       cache: this.#responder.stats,
     };
@@ -218,7 +220,7 @@ export class DnsServer {
 
   /** Notifies secondaries of all zones now, and later of the zones affected by each change. */
   #startNotifying(): void {
-    const { secondaries, discovery, logger } = this.#options;
+    const { secondaries, tokens, logger } = this.#options;
     const responder = this.#responder;
     const options: NotifyOptions = {
       sources: this.#bound.map(({ host }) => host),
@@ -233,9 +235,9 @@ export class DnsServer {
       for (const notifier of notifiers) notifier.notifyZones(zones.map(({ name }) => name));
     };
     notify(responder.zones);
-    const unsubscribe = discovery.onChange(
+    const unsubscribe = tokens.onChange(
       ({ before, after }) => {
-        const domain = (after ?? before)?.domain ?? "";
+        const domain = (after ?? before)?.settings.domain ?? "";
         notify(responder.zones.filter((zone) => zone.holdsTokens || isWithin(domain, zone.name)));
       },
       { onReset: () => notify(responder.zones) },
@@ -309,6 +311,11 @@ export function createDnsMetrics(dns: Pick<DnsServer, "stats">): MetricRegistry 
     }),
   );
   addCounter("quorate_dns_transfers_total", "Zone transfers served", "type", () => dns.stats.transfers);
+  metrics.computedCounter(
+    "quorate_dns_damaged_tokens_total",
+    "Times that a zone transfer left out a token because its record is damaged",
+    () => dns.stats.omittedTokens,
+  );
   gauge("quorate_dns_tcp_connections", "Open DNS connections over TCP", () => dns.stats.tcpConnections);
   gauge("quorate_dns_answer_cache_bytes", "Size of cached DNS answers in bytes", () => dns.stats.cache.bytes);
   return registry;

@@ -9,12 +9,12 @@ import { assert } from "#lib/assert.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import type { Networks } from "#lib/networks.ts";
-import type { OnDamaged, RegistryChanges, RegistryVersion, RegistryView } from "../registry/journal.ts";
+import type { RegistryChanges, RegistryVersion, RegistryView } from "../registry/journal.ts";
 import type { Token } from "../rules/cluster.ts";
 import type { PublishedCluster, RRset } from "../rules/dns-records.ts";
 import { isHashedLabel, isHostLabel, plainLabelToToken } from "../rules/domain-name.ts";
 import { hashToken } from "../rules/hash-token.ts";
-import type { Discovery } from "../service/service.ts";
+import type { LiveTokens } from "../service/live-tokens.ts";
 import { MessageWriter } from "./message.ts";
 import { CLASS, FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, TYPE } from "./protocol.ts";
 import { type DnsQuery, readQuery } from "./query.ts";
@@ -31,11 +31,14 @@ const MESSAGE_MS_MAX = 2000;
 
 export interface TransferOptions {
   readonly responder: Pick<Responder, "findZoneByName" | "getSoa" | "buildParts">;
-  readonly discovery: Pick<Discovery, "readVersion" | "checkReady">;
+  readonly tokens: Pick<LiveTokens, "readVersion" | "checkReady">;
   /** The networks that may transfer zones. */
   readonly allowed: Networks;
   readonly logger: Logger;
 }
+
+/** A store's error needs no token, because it says where the record is. */
+type OnOmitted = (error: unknown, token?: Token) => void;
 
 interface TransferPlan {
   readonly type: "axfr" | "ixfr";
@@ -51,6 +54,8 @@ export class ZoneTransfers {
   #running = 0;
   /** The number of successful transfers, by what they sent: the whole zone or a difference. */
   readonly completed = { axfr: 0, ixfr: 0 };
+  /** How often a transfer has skipped a damaged token. */
+  omittedTokens = 0;
 
   constructor(options: TransferOptions) {
     this.#options = options;
@@ -120,7 +125,7 @@ export class ZoneTransfers {
       this.#options.logger.info(fields, "transferred a zone");
     } catch (error) {
       // The registry may have been closed during a long transfer. Report that as a shutdown.
-      this.#options.discovery.checkReady();
+      this.#options.tokens.checkReady();
       throw error;
     } finally {
       this.#running--;
@@ -129,14 +134,14 @@ export class ZoneTransfers {
 
   /** Chooses between a difference (RFC 1995 §4) and the whole zone (RFC 5936 §2.2). */
   async #plan(zone: Zone, since: number | undefined): Promise<TransferPlan> {
-    const { responder, discovery } = this.#options;
-    const onDamaged = (token: Token, error: unknown): void =>
-      this.#logDamage(
-        { zone: zone.name, "token-hash": hashToken(token), error },
-        "left a token with malformed data out of a zone transfer",
-      );
+    const { responder, tokens } = this.#options;
+    const onDamaged: OnOmitted = (error, token) => {
+      this.omittedTokens++;
+      const fields = { zone: zone.name, "token-hash": token && hashToken(token), error };
+      this.#logDamage(fields, "left a damaged token out of a zone transfer");
+    };
     const contents = new ZoneContents(zone, responder, onDamaged);
-    const version = await discovery.readVersion();
+    const version = await tokens.readVersion(onDamaged);
     const serial = toSoaSerial(version.index);
     const soa = [[buildSoa(zone, serial)]];
     const changes =
@@ -209,11 +214,11 @@ const CLUSTERS_PER_TURN = 8;
 export class ZoneContents {
   readonly #zone: Zone;
   readonly #responder: Pick<Responder, "buildParts">;
-  readonly #onDamaged: OnDamaged;
+  readonly #onDamaged: OnOmitted;
   #clusters = 0;
 
   /** @param onDamaged Called for each token that is left out because its records cannot be built. */
-  constructor(zone: Zone, responder: Pick<Responder, "buildParts">, onDamaged: OnDamaged) {
+  constructor(zone: Zone, responder: Pick<Responder, "buildParts">, onDamaged: OnOmitted) {
     this.#zone = zone;
     this.#responder = responder;
     this.#onDamaged = onDamaged;
@@ -222,10 +227,10 @@ export class ZoneContents {
   /** Yields the whole zone, without its SOA record. */
   async *listAll(version: RegistryVersion): AsyncGenerator<readonly RRset[]> {
     yield [...this.#zone.records, ...this.#zone.delegations];
-    for await (const cluster of version.all(this.#onDamaged)) {
+    for await (const cluster of version.all()) {
       const sets: RRset[] = [];
       for (const [origin, records] of this.#buildParts(cluster)) {
-        const mayBeHidden = origin !== cluster.domain && this.#isContested(origin);
+        const mayBeHidden = origin !== cluster.settings.domain && this.#isContested(origin);
         if (!mayBeHidden || (await version.findByDomain(origin)) === undefined) sets.push(...records);
       }
       yield sets;
@@ -281,7 +286,7 @@ export class ZoneContents {
       const parts = this.#responder.buildParts(this.#zone, cluster);
       return new Map(parts.map(({ origin, records }) => [origin, records.filter(isTransferable)]));
     } catch (error) {
-      this.#onDamaged(cluster.token, error);
+      this.#onDamaged(error, cluster.token);
       return new Map();
     }
   }

@@ -68,7 +68,7 @@ export function adminRoutes(services: HttpServices): App {
 /** Responds with one step of a search. */
 async function listTokens({ discovery }: HttpServices, c: HttpContext): Promise<Response> {
   const given = parseParameters(LIST_PARAMETERS, getQueryParameters(c));
-  const { clusters, next } = await discovery.list({
+  const { clusters, next } = await discovery.tokens.list({
     ...given,
     createdBy: given["created-by"],
     olderThanMs: given["older-than"],

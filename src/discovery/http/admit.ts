@@ -59,7 +59,9 @@ export function provideFindToken({ discovery }: HttpServices): HttpMiddleware {
   return (c, next) => {
     c.set("findToken", async (token) => {
       // Only a read renders the token. Any other request has to keep its slot, because its body is decoded.
-      const found = await (isRead(c) ? discovery.findInTurn(token, c.get("slot")) : discovery.find(token));
+      const found = await (isRead(c)
+        ? discovery.tokens.findInTurn(token, c.get("slot"))
+        : discovery.tokens.find(token));
       c.set("readIndex", found.index);
       return found;
     });

@@ -8,6 +8,7 @@ import { SEND_KEY } from "../access/access.ts";
 import { isMemberId, type Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
+import { TOKEN_SETTINGS } from "../rules/settings.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import {
@@ -19,7 +20,6 @@ import {
   wantsPage,
 } from "./context.ts";
 import { serveOwnKeyPoll } from "./long-poll.ts";
-import { NEW_PARAMETERS } from "./new.ts";
 import { defineBoolean, getQueryParameters, parseEtcdParameters, requireDecodedPath } from "./parameters.ts";
 import { KEYS_ROOT } from "./paths.ts";
 import { V2Rejection, v2Response } from "./responses.ts";
@@ -104,7 +104,7 @@ export const CUSTOM_SIZE_PARAMETERS = v.object({
     v.regex(/^\d{1,15}$/, EXPECTED_SIZE),
     v.transform(Number),
   ),
-  label: NEW_PARAMETERS.entries.label,
+  label: TOKEN_SETTINGS.entries.label,
   prevExist: defineBoolean("whether the token must exist already, or must not"),
 });
 
@@ -117,13 +117,13 @@ async function createCustomToken(
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
   const caller = access.authenticateCreator(credentials, SEND_KEY);
   if (prevExist !== undefined) {
-    const exists = (await discovery.find(token)).type === "live";
+    const exists = (await discovery.tokens.find(token)).type === "live";
     if (exists !== prevExist)
       throw new V2Rejection(exists ? "alreadyExists" : "keyNotFound", `/${token}/_config/size`);
   }
   const owner = access.generateOwnerKey();
-  const ownership = { caller, label, ownerKeyHash: owner?.hash };
-  const { cluster, created, index } = await discovery.createCustom(token, value, ownership);
+  const request = { size: value, caller, settings: { label }, ownerKeyHash: owner?.hash };
+  const { cluster, created, index } = await discovery.createCustom(token, request);
   const headers = created && owner !== undefined ? { [OWNER_KEY_HEADER]: owner.key } : undefined;
   return v2Response(created ? 201 : 200, formatEventBody("set", sizeNode(cluster)), index, headers);
 }

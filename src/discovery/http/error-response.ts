@@ -29,7 +29,7 @@ export function handleUnknownPath({ discovery, urls }: HttpServices, pages: Brow
     if (wantsPage(c)) return pages.serveNotFound(c);
     const baseUrl = urls.getBaseUrl(c);
     const cause = `no such path: ${baseUrl}/ lists the paths, and a token has 32 lower-case hex digits; get a new one: ${formatNewTokenCommand(baseUrl)}`;
-    return v2Error("keyNotFound", cause, discovery.baseIndex);
+    return v2Error("keyNotFound", cause, discovery.tokens.baseIndex);
   };
 }
 
@@ -43,7 +43,7 @@ export function handleError(services: HttpServices, pages: BrowserPages): ErrorH
     const isFailure = reason === "unavailable";
     // The error carries its token's index. If the token cannot be read, the lowest index is still safe.
     const tokenIndex = c.get("readIndex") ?? (isFailure ? undefined : await readTokenIndex(c));
-    const index = tokenIndex ?? services.discovery.baseIndex;
+    const index = tokenIndex ?? services.discovery.tokens.baseIndex;
     // After a 5xx, a registering etcd would exit without printing the reason.
     if (isFailure && c.req.method === "PUT") return v2Error("notStored", message, index);
     return v2Error(reason, message, index, headers);

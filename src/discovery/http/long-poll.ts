@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { stream } from "hono/streaming";
-import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
+import type { MemberId, OpenCluster, Token, TokenMember } from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import { logFailure } from "../service/log-failure.ts";
 import type { WaitOutcome, WaitRequest } from "../service/long-polls.ts";
@@ -43,7 +43,10 @@ export async function serveOwnKeyPoll(
 ): Promise<Response | undefined> {
   if (id === undefined || !waitIndex || recursive) return undefined;
   const { promise, resolve } = Promise.withResolvers<Response | undefined>();
-  const timer = setTimeout(() => resolve(v2Response(200, "", discovery.baseIndex)), CONFIRMATION_WAIT_MS);
+  const timer = setTimeout(
+    () => resolve(v2Response(200, "", discovery.tokens.baseIndex)),
+    CONFIRMATION_WAIT_MS,
+  );
   discovery.confirm(token, id, waitIndex).then(
     ({ result: member, index }) => resolve(member && v2Response(200, formatEvent(token, member), index)),
     // Leave the response to the timer, so that etcd does not retry in a busy loop. That wait needs no slot.
@@ -62,7 +65,7 @@ export async function serveOwnKeyPoll(
 export function servePoll(
   services: HttpServices,
   c: HttpContext,
-  { cluster, index }: { readonly cluster: TokenCluster; readonly index: number },
+  { cluster, index }: { readonly cluster: OpenCluster; readonly index: number },
   poll: Poll,
 ): Response {
   const { token } = cluster;

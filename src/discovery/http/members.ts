@@ -12,7 +12,7 @@ import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { checkEditable, type EditedList, getHostLabel, getPublishedUrl } from "../rules/dns-token.ts";
+import { type EditedList, getHostLabel, getPublishedUrl, requireEditable } from "../rules/dns-token.ts";
 import type { MemberEdit } from "../rules/requests.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import {
@@ -86,14 +86,14 @@ async function applyEdit(
   rateLimit.admit(credentials.from, access.isStrongCreator(credentials.key));
   const token = c.req.param("token") as Token;
   c.set("token", token);
-  const found = await discovery.find(token);
+  const found = await discovery.tokens.find(token);
   if (found.type !== "live") return rejectMissingToken(found.tombstone);
   // Do not ask for a key that would not help.
-  checkEditable(found.cluster);
+  requireEditable(found.cluster);
   const caller = access.authenticateOwner(credentials, found.cluster);
   const edited = await discovery.editMember(token, edit, caller);
   const { change, cluster, member } = edited;
-  const domain = dns?.getDomain(cluster) ?? cluster.domain;
+  const domain = dns?.getDomain(cluster) ?? cluster.settings.domain;
   return {
     change,
     name: member.name,
@@ -119,7 +119,7 @@ function listSteps(
       return [
         // Members that started with --name-server know each other by their addresses.
         `check \`etcdctl member list\`: if it shows ${name} at ${oldUrl}, ${url === oldUrl ? "the cluster needs no change" : adviseUpdate(url)}; ` +
-          `if it shows an IP address, ${adviseUpdate(member.peerUrls.join())}`,
+          `if it shows an IP address, ${adviseUpdate(member.peerUrl)}`,
         WAIT_FOR_TTL,
         `start ${name} at its new address, with its data`,
         `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it`,
@@ -127,7 +127,7 @@ function listSteps(
     case "removed":
       return [
         `unless you have done so already, stop ${name} and run \`etcdctl member remove ID\`, with the ID from \`etcdctl member list\``,
-        `if this was a mistake, bring the records back by adding the member ${getHostLabel(cluster, member, domain)} at ${member.peerUrls[0]}`,
+        `if this was a mistake, bring the records back by adding the member ${getHostLabel(cluster, member, domain)} at ${member.peerUrl}`,
       ];
     case "unchanged":
       return [];

@@ -36,7 +36,7 @@ export function monitoringRoutes(services: HttpServices, checkHealth: HealthChec
   // A full store is still ready for traffic, because waiting members need their reads.
   app.get("/readyz", () => {
     try {
-      discovery.checkReady();
+      discovery.tokens.checkReady();
       return plainText("OK");
     } catch (error) {
       return plainTextError(503, `not ready: ${describeForClient(error)}`);

@@ -1,6 +1,6 @@
 /**
  * Serves `/new`, which creates a token and returns its URL as plain text without a newline, like discovery.etcd.io.
- * `createCluster` in ../rules/cluster-rules.ts applies the rules.
+ * `createCluster` in ../rules/create-cluster.ts applies the rules, and ../rules/settings.ts lists the settings.
  */
 
 import { Hono } from "hono";
@@ -26,12 +26,16 @@ import {
 } from "./context.ts";
 import { toV2Rejection } from "./error-response.ts";
 import { allowOnly } from "./middleware.ts";
-import { defineText, getAllParameters, getFormParameters, parseParameters } from "./parameters.ts";
+import {
+  getAllParameters,
+  getFormParameters,
+  parseParameters,
+  SETTING_PARAMETERS,
+  toSettings,
+} from "./parameters.ts";
 import { buildWarningHeader, plainText } from "./responses.ts";
 
 const DEFAULT_SIZE = 3;
-const PORT_MAX = 65_535;
-const EXPECTED_PORT = `expected a port from 1 to ${PORT_MAX}`;
 
 export const NEW_PARAMETERS = v.object({
   size: v.optional(
@@ -45,19 +49,7 @@ export const NEW_PARAMETERS = v.object({
       v.transform(toOptionalNumber),
     ),
   ),
-  label: defineText("label that helps the operator find the token"),
-  domain: defineText("domain for the SRV records, which makes the token permanent; needs --dns-allow-domain"),
-  "client-port": v.optional(
-    v.pipe(
-      v.string(),
-      v.description("port in client SRV records"),
-      v.metadata({ type: "integer", minimum: 1, maximum: PORT_MAX }),
-      v.regex(/^\d*$/, EXPECTED_PORT),
-      v.transform(toOptionalNumber),
-      v.check((port) => port === undefined || (port >= 1 && port <= PORT_MAX), EXPECTED_PORT),
-    ),
-  ),
-  "srv-name": defineText("name that members and clients pass as --discovery-srv-name"),
+  ...SETTING_PARAMETERS,
   member: v.pipe(
     v.array(v.string()),
     v.description("each member of a DNS token, as `NAME=PEER_URL`; such a token is permanent"),
@@ -147,14 +139,14 @@ function admitCreator({ access, rateLimit }: HttpServices, c: HttpContext): Call
 }
 
 function readCreateRequest(c: HttpContext): CreateRequest {
-  const given = parseParameters(NEW_PARAMETERS, getAllParameters(c));
+  const parameters = getAllParameters(c);
+  const given = parseParameters(NEW_PARAMETERS, parameters);
+  const settings = toSettings(given);
+  // The browser's form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
+  const hasEmptyDomain = parameters.get("domain") === "" && !wantsPage(c);
   return {
     size: given.size ?? (given.member.length || DEFAULT_SIZE),
-    label: given.label,
-    clientPort: given["client-port"],
-    srvName: given["srv-name"],
-    // The browser's form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
-    domain: given.domain === "" && wantsPage(c) ? undefined : given.domain,
+    settings: hasEmptyDomain ? { ...settings, domain: "" } : settings,
     members: given.member,
   };
 }
@@ -166,9 +158,9 @@ function readCreateRequest(c: HttpContext): CreateRequest {
 function checkNotFromOtherSite(
   services: HttpServices,
   c: HttpContext,
-  { domain, members = [] }: CreateRequest,
+  { settings, members = [] }: CreateRequest,
 ): void {
-  if ((domain === undefined && members.length === 0) || !mayBeFromOtherSite(services, c)) return;
+  if ((settings?.domain === undefined && members.length === 0) || !mayBeFromOtherSite(services, c)) return;
   throw new RefusedError(
     "bad_parameter",
     "this request may come from another website, so it cannot create a token with a member list or a domain",

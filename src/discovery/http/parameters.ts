@@ -9,6 +9,7 @@ import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#net/web/parse-form.ts";
+import { TOKEN_SETTINGS, type TokenSettings } from "../rules/settings.ts";
 import { getBodyText } from "./admit.ts";
 import type { HttpContext } from "./context.ts";
 import { decodePath } from "./paths.ts";
@@ -221,4 +222,31 @@ function toFlagSchema({ type, help, choices, fallback, parse }: Flag<unknown>): 
       }
     }),
   );
+}
+
+// ---- a token's settings
+
+export const NAMED_SETTINGS = Object.entries(TOKEN_SETTINGS.entries).map(([field, schema]) => ({
+  field,
+  schema,
+  parameter: field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
+}));
+
+/** A parameter for each of `TOKEN_SETTINGS`. Pass the parsed values to `toSettings`. */
+export const SETTING_PARAMETERS = Object.fromEntries(
+  NAMED_SETTINGS.map(({ parameter, schema }) => {
+    const convert = v.transform((text: string) => toSettingValue(text, schema.wrapped.type));
+    return [parameter, v.optional(v.pipe(v.string(), convert, schema as v.GenericSchema))];
+  }),
+);
+
+export function toSettings(given: Readonly<Record<string, unknown>>): TokenSettings {
+  return Object.fromEntries(NAMED_SETTINGS.map(({ field, parameter }) => [field, given[parameter]]));
+}
+
+/** An empty text means the default. Text of the wrong form stays as it is, so that the schema says what it expects. */
+function toSettingValue(text: string, type: string): unknown {
+  if (text === "") return undefined;
+  if (type === "number" && /^\d+$/.test(text)) return Number(text);
+  return type === "boolean" ? (parseGoBool(text) ?? text) : text;
 }

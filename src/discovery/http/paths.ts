@@ -1,5 +1,5 @@
 /** The paths of tokens: `/TOKEN` for minted and signed ones, and `/v2/keys/ANY/PATH` for custom ones. Pure. */
-import { isDnsToken, type TokenCluster } from "../rules/cluster.ts";
+import type { TokenCluster } from "../rules/cluster.ts";
 
 /** A minted token has 32 or 40 hex digits, and a signed token has 48. */
 const TOKEN = "(?:[0-9a-f]{8}){4,6}";
@@ -44,11 +44,14 @@ function collapseSlashes(path: string): string {
  * spell it exactly the same.
  */
 export function getDiscoveryUrl(cluster: TokenCluster, base: string): string {
-  const { token, kind } = cluster;
-  const members = isDnsToken(cluster) ? [] : cluster.members;
-  const used = members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl;
+  const members = cluster.kind === "open" ? cluster.members : [];
   return (
-    used ??
-    `${base}${kind === "custom" ? KEYS_ROOT : "/"}${encodeURI(token).replaceAll(/[?#]/g, encodeURIComponent)}`
+    members.find(({ discoveryUrl }) => discoveryUrl !== undefined)?.discoveryUrl ??
+    base + getTokenPath(cluster)
   );
+}
+
+export function getTokenPath(cluster: TokenCluster): string {
+  const folder = cluster.kind === "open" && cluster.isCustom ? KEYS_ROOT : "/";
+  return folder + encodeURI(cluster.token).replaceAll(/[?#]/g, encodeURIComponent);
 }

@@ -4,11 +4,10 @@ import { CHALLENGE_HEADER, isLive, type SignedState } from "#discovery-api/signe
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
 import { hasCode, RefusedError } from "#lib/errors.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
-import type { Token, TokenCluster } from "../rules/cluster.ts";
+import type { SignedCluster, Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
 import { rejectRequest, TokenGoneError } from "../rules/rejection.ts";
 import type { Caller } from "../rules/requests.ts";
-import { isSignedCluster } from "../rules/signed/accept-message.ts";
 import { getChallenge } from "../rules/signed/check-recipient.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { readStoredMessage } from "../rules/signed/stored-messages.ts";
@@ -33,14 +32,14 @@ async function respond(
   if (!isSignedToken(token))
     throw new V2Rejection("invalidField", "?signed needs the URL of a signed token, which has 48 hex digits");
   // Clients of signed tokens never wait from an error's index, so an error response need not read the token.
-  c.set("readIndex", services.discovery.baseIndex);
+  c.set("readIndex", services.discovery.tokens.baseIndex);
   const { cluster, index } = await handle(token).catch((error: unknown) => rethrow(services, error));
   const state = cluster === undefined ? { registrations: [] } : toSignedState(services, cluster);
   return v2Response(200, JSON.stringify(state), index, toChallengeHeader(services, cluster));
 }
 
-function toSignedState({ discovery }: HttpServices, cluster: TokenCluster): SignedState {
-  const { descriptor, registrations = [], report, announcements = [] } = cluster.signed ?? {};
+function toSignedState({ discovery }: HttpServices, cluster: SignedCluster): SignedState {
+  const { descriptor, registrations, report, announcements = [] } = cluster.signed;
   const live = announcements.filter((each) =>
     isLive(readStoredMessage("announcement", each), discovery.systemNow()),
   );
@@ -62,15 +61,15 @@ function toChallengeHeader(
 
 interface SignedResult {
   /** Undefined after a deletion. */
-  readonly cluster: TokenCluster | undefined;
+  readonly cluster: SignedCluster | undefined;
   readonly index: number;
 }
 
 async function handleRead(c: HttpContext, token: Token): Promise<SignedResult> {
   const found = await c.get("findToken")(token);
   if (found.type !== "live") return rejectMissingToken(found.tombstone);
-  if (!isSignedCluster(found.cluster)) return rejectMissingToken(undefined);
-  return found;
+  const { cluster, index } = found;
+  return cluster.kind === "signed" ? { cluster, index } : rejectMissingToken(undefined);
 }
 
 async function handlePost(services: HttpServices, c: HttpContext, token: Token): Promise<SignedResult> {
@@ -92,9 +91,9 @@ async function handlePost(services: HttpServices, c: HttpContext, token: Token):
     creator,
     publicUrl: services.urls.publicUrl,
   });
-  const { after: cluster, plan } = result;
+  const { state, plan } = result;
   if (plan !== undefined) metrics.countRegistration(plan.role, plan.created);
-  return { cluster, index };
+  return { cluster: state?.kind === "signed" ? state : undefined, index };
 }
 
 /** Parsed JSON can be far larger than its text, so the handler only gets the known fields to keep while it waits. */

@@ -15,16 +15,18 @@ import {
 } from "#discovery-api/signed/reported-health.ts";
 import { plural } from "#lib/plural.ts";
 import {
+  type DnsCluster,
+  type FoundingCluster,
   getClusterState,
+  getExpiry,
   getMemberRole,
-  getTokenKind,
   hasRegistered,
-  isDnsToken,
   isPermanent,
   isSealed,
   isUnconfirmed,
   listProxies,
   listRegisteredVoters,
+  type SignedCluster,
   type TokenCluster,
 } from "../rules/cluster.ts";
 import { getPublishedUrl } from "../rules/dns-token.ts";
@@ -63,19 +65,20 @@ export function buildTokenStatus(
   { options, discovery, dns }: HttpServices,
   cluster: TokenCluster,
 ): TokenStatus {
-  const waiting = isSealed(cluster) ? [] : listRegisteredVoters(cluster).filter(hasRegistered);
-  const domain = dns?.getDomain(cluster) ?? cluster.domain;
+  const waiting =
+    cluster.kind === "dns" || isSealed(cluster) ? [] : listRegisteredVoters(cluster).filter(hasRegistered);
+  const domain = dns?.getDomain(cluster) ?? cluster.settings.domain;
   const health = assessTokenHealth(cluster, discovery.systemNow());
   return {
-    kind: getTokenKind(cluster),
+    kind: cluster.kind,
     state: getClusterState(cluster),
-    label: cluster.label,
+    label: cluster.settings.label,
     summary: summarizeMembers(cluster, discovery.systemNow()),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
     proxy_count: listProxies(cluster).length,
     missing: countVacancies(cluster),
-    members: isDnsToken(cluster) ? listDnsMembers(cluster, domain) : listStatusMembers(cluster, health),
+    members: cluster.kind === "dns" ? listDnsMembers(cluster, domain) : listStatusMembers(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),
     warnings: listTokenWarnings(cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({
@@ -86,9 +89,9 @@ export function buildTokenStatus(
     })),
     initial_cluster: buildInitialClusterValue(cluster),
     domain,
-    client_port: cluster.clientPort ?? options.dnsClientPort,
+    client_port: cluster.settings.clientPort ?? options.dnsClientPort,
     created_at: toIsoTime(cluster.createdAt),
-    expires_at: toOptionalIsoTime(cluster.expiresAt),
+    expires_at: toOptionalIsoTime(getExpiry(cluster)),
     permanent: isPermanent(cluster),
     lifetime: describeLifetime(cluster),
     cluster_id: findClusterId(cluster),
@@ -96,30 +99,31 @@ export function buildTokenStatus(
     checked_at: toOptionalIsoTime(health?.checkedAt),
     problems: health && listErrors(health).map(({ problem }) => problem),
     last_backup_at: toOptionalIsoTime(getStoredReport(cluster)?.lastBackup),
-    announcements:
-      cluster.signed && listAnnouncements(cluster, discovery.systemNow()).map(toStatusAnnouncement),
-    signed: cluster.signed && toStatusSigned(cluster),
+    ...(cluster.kind === "signed" && {
+      announcements: listAnnouncements(cluster, discovery.systemNow()).map(toStatusAnnouncement),
+      signed: toStatusSigned(cluster),
+    }),
   };
 }
 
 /** Counts the voting members of the last report, or else all registrations. */
 export function countRegistered(cluster: TokenCluster): number {
-  if (isDnsToken(cluster)) return 0;
+  if (cluster.kind === "dns") return 0;
   return (hasReported(cluster) ? listCurrentVoters(cluster) : cluster.members).length;
 }
 
-function listDnsMembers(cluster: TokenCluster, domain: string | undefined): StatusMember[] {
-  return listRegisteredVoters(cluster).map((member, rank) => ({
+function listDnsMembers(cluster: DnsCluster, domain: string | undefined): StatusMember[] {
+  return cluster.members.map((member, rank) => ({
     id: "",
     name: member.name,
-    peer_urls: member.peerUrls,
+    peer_urls: [member.peerUrl],
     published_url: getPublishedUrl(cluster, member, domain),
     rank,
     role: "member",
   }));
 }
 
-function listStatusMembers(cluster: TokenCluster, health: ReportedVerdict | undefined): StatusMember[] {
+function listStatusMembers(cluster: FoundingCluster, health: ReportedVerdict | undefined): StatusMember[] {
   const report = getStoredReport(cluster);
   if (report !== undefined)
     return report.members.map(({ id, name, peerUrls, clientUrls, isLearner }, rank) => {
@@ -162,14 +166,14 @@ function toStatusAnnouncement({
   return { name, peer_urls: peerUrls, agent_port: agentPort, kind, reason, time: toIsoTime(time) };
 }
 
-function toStatusSigned(cluster: TokenCluster): StatusSigned {
+function toStatusSigned(cluster: SignedCluster): StatusSigned {
   const descriptor = getStoredDescriptor(cluster);
   const report = getStoredReport(cluster);
   return {
     found_until: descriptor?.foundUntil ? toIsoTime(descriptor.foundUntil) : undefined,
     generation: report?.generation,
     sequence: report?.sequence,
-    reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
+    reported_at: toOptionalIsoTime(cluster.signed.reportedAt),
   };
 }
 
@@ -185,7 +189,7 @@ export function toOptionalIsoTime(ms: number | undefined): string | undefined {
 /** Returns a phrase such as `1 of 3 members registered`. @param now Milliseconds since 1970. */
 export function summarizeMembers(cluster: TokenCluster, now: number): string {
   const members = listCurrentVoters(cluster).length;
-  if (isDnsToken(cluster)) return `${plural(members, "member")} listed in DNS`;
+  if (cluster.kind === "dns") return `${plural(members, "member")} listed in DNS`;
   // The word "complete" would contradict a vacancy or a degraded cluster.
   if (hasReported(cluster))
     return `the cluster last reported ${members} of ${plural(getWantedSize(cluster), "member")}`;
@@ -193,7 +197,7 @@ export function summarizeMembers(cluster: TokenCluster, now: number): string {
     return `${members} of ${plural(cluster.size, "member")} registered, but the cluster has not reported`;
   if (hasFoundingEnded(cluster, now))
     return `the founding window has ended with ${members} of ${plural(cluster.size, "member")} registered`;
-  if (cluster.signed !== undefined)
+  if (cluster.kind === "signed")
     return `waiting for founders: ${members} of ${plural(cluster.size, "member")} registered`;
   const proxies = cluster.members.length - members;
   const extra = proxies > 0 ? `, and ${plural(proxies, "proxy", "proxies")}` : "";

@@ -5,7 +5,7 @@ import { listErrors } from "#discovery-api/signed/reported-health.ts";
 import { plural } from "#lib/plural.ts";
 import {
   getClusterState,
-  getTokenKind,
+  getExpiry,
   hasRegistered,
   isSealed,
   listProxies,
@@ -15,6 +15,7 @@ import {
 import { hashToken } from "../rules/hash-token.ts";
 import { listOpenRefusals } from "../rules/refused-registrations.ts";
 import { assessTokenHealth, getWantedSize } from "../rules/signed/current-members.ts";
+import { getSignedMessages } from "../rules/signed/stored-messages.ts";
 import { countRegistered, toOptionalIsoTime } from "./status.ts";
 
 /** @param now Milliseconds since 1970. */
@@ -24,18 +25,18 @@ export function summarizeToken(cluster: TokenCluster, now: number): TokenSummary
   return {
     hash: hashToken(cluster.token),
     token: cluster.token,
-    label: cluster.label,
+    label: cluster.settings.label,
     created_by: cluster.createdBy,
-    kind: getTokenKind(cluster),
+    kind: cluster.kind,
     state: getClusterState(cluster),
     size: getWantedSize(cluster),
     registered: countRegistered(cluster),
     proxy_count: listProxies(cluster).length,
-    reported_at: toOptionalIsoTime(cluster.signed?.reportedAt),
+    reported_at: toOptionalIsoTime(getSignedMessages(cluster)?.reportedAt),
     health: health?.state,
     checked_at: toOptionalIsoTime(health?.checkedAt),
     created_at: new Date(cluster.createdAt).toISOString(),
-    expires_at: toOptionalIsoTime(cluster.expiresAt),
+    expires_at: toOptionalIsoTime(getExpiry(cluster)),
     problem: problem?.text,
     advice: problem?.advice,
   };
@@ -70,7 +71,7 @@ export function findTokenProblem(cluster: TokenCluster, now: number): TokenProbl
     };
   }
   if (health !== undefined) return worst && { kind: "incomplete", text: worst.problem };
-  if (isSealed(cluster)) return undefined;
+  if (cluster.kind === "dns" || isSealed(cluster)) return undefined;
   const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   return registered === 0
     ? { kind: "unused", text: "no member has registered" }

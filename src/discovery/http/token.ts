@@ -6,9 +6,14 @@ import { Hono } from "hono";
 import * as v from "valibot";
 import { LIFETIME_HEADER } from "#discovery-api/messages/protocol.ts";
 import { negotiateResponseKind } from "#net/web/accept.ts";
-import { isDnsToken, isMemberId, type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { checkNotDnsToken } from "../rules/dns-token.ts";
+import {
+  isMemberId,
+  type OpenCluster,
+  type Token,
+  type TokenCluster,
+  type TokenMember,
+} from "../rules/cluster.ts";
+import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
 import type { Caller, RegisterRequest } from "../rules/requests.ts";
 import { checkNotSigned } from "../rules/signed/signed-only.ts";
@@ -32,7 +37,15 @@ import {
 import { buildWarningHeader, plainText, V2Rejection, v2Response } from "./responses.ts";
 import { acceptSignedMessage, readSignedMessages } from "./signed.ts";
 import { respondWithStatus, STATUS_TYPE } from "./status.ts";
-import { configNode, directoryNode, formatEventBody, memberNode, sizeNode, type V2Node } from "./v2-node.ts";
+import {
+  configNode,
+  directory,
+  directoryNode,
+  formatEventBody,
+  memberNode,
+  sizeNode,
+  type V2Node,
+} from "./v2-node.ts";
 
 export const rejectOtherMethod: HttpHandler = allowOnly("GET, PUT, DELETE, HEAD");
 
@@ -116,7 +129,7 @@ export async function deleteToken(services: HttpServices, c: HttpContext): Promi
   const { caller } = await authenticateOwner(services, c);
   const { cluster, index } = await services.discovery.deleteToken(c.get("token"), caller);
   // etcd omits the children of a deleted directory.
-  return respondDeleted(directoryNode({ ...cluster, members: [] }), index);
+  return respondDeleted(directory(`/${cluster.token}`, [], cluster.createdIndex), index);
 }
 
 export function rejectDirectoryWrite(c: HttpContext): never {
@@ -129,7 +142,7 @@ export function rejectDirectoryWrite(c: HttpContext): never {
 export async function readConfig(
   services: HttpServices,
   c: HttpContext,
-  toNode: (cluster: TokenCluster) => V2Node,
+  toNode: (cluster: OpenCluster) => V2Node,
 ): Promise<Response> {
   const { cluster, index } = await findOpenToken(services, c);
   if (isPoll(c, parseEtcdParameters(WAIT_PARAMETERS, getQueryParameters(c))))
@@ -165,7 +178,7 @@ export async function putMember(
       "invalidField",
       `${quote(id)} is not a valid member ID: expected 1 to 16 lower-case hex digits`,
     );
-  if (prevExist) requireMember(requireLive(await discovery.find(token)).cluster, id);
+  if (prevExist) requireMember(requireLive(await discovery.tokens.find(token)).cluster, id);
   const tokenPath = c.req.path.slice(0, c.req.path.lastIndexOf("/"));
   const request: RegisterRequest = {
     token,
@@ -228,15 +241,16 @@ export async function deleteMember(services: HttpServices, c: HttpContext, id: s
   const { cluster, caller } = await authenticateOwner(services, c);
   const { token } = cluster;
   checkNotSigned(token);
-  if (isDnsToken(cluster))
+  if (cluster.kind === "dns")
     throw new V2Rejection("readOnly", "this is a DNS token; remove a member with DELETE …/members/NAME");
   if (!isMemberId(id)) return rejectMissingKey(token, id);
   const { member, index } = await services.discovery.deleteMember(token, id, caller);
   return respondDeleted(memberNode(token, member), index);
 }
 
-function requireMember({ token, members }: TokenCluster, id: string): TokenMember {
-  return members.find((member) => member.id === id) ?? rejectMissingKey(token, id);
+function requireMember(cluster: TokenCluster, id: string): TokenMember {
+  const member = cluster.kind === "open" ? cluster.members.find((each) => each.id === id) : undefined;
+  return member ?? rejectMissingKey(cluster.token, id);
 }
 
 /** etcd reports the full key as the cause of "Key not found". */
@@ -267,12 +281,11 @@ async function findOpenToken(
   { discovery, dns }: HttpServices,
   c: HttpContext,
   purpose: "read" | "poll" = "read",
-): Promise<LiveLookup> {
+): Promise<{ cluster: OpenCluster; index: number }> {
   const token = c.get("token");
   checkNotSigned(token);
-  const found = purpose === "poll" ? requireLive(await discovery.find(token)) : await findLiveToken(c);
-  checkNotDnsToken(found.cluster, dns);
-  return found;
+  const found = purpose === "poll" ? requireLive(await discovery.tokens.find(token)) : await findLiveToken(c);
+  return { cluster: requireOpen(found.cluster, dns), index: found.index };
 }
 
 async function authenticateOwner(

@@ -3,7 +3,7 @@
  * `node.nodes[]`, `createdIndex` and `modifiedIndex`, and panics on a 200 without a `node`.
  * Source: etcd server/etcdserver/api/v2store/{event,node_extern}.go.
  */
-import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
+import type { OpenCluster, Token, TokenMember } from "../rules/cluster.ts";
 
 export interface V2Node {
   readonly key: string;
@@ -21,17 +21,17 @@ export function memberNode(token: Token, member: TokenMember): V2Node {
 }
 
 /** Lists the members by rank, or by key if `sorted`. Like etcd, it hides names that begin with `_`. */
-export function directoryNode(cluster: TokenCluster, sorted = false): V2Node {
+export function directoryNode(cluster: OpenCluster, sorted = false): V2Node {
   const nodes = cluster.members.map((member) => memberNode(cluster.token, member));
   if (sorted) nodes.sort((a, b) => (a.key < b.key ? -1 : 1));
   return directory(`/${cluster.token}`, nodes, cluster.createdIndex);
 }
 
-export function sizeNode(cluster: TokenCluster): V2Node {
+export function sizeNode(cluster: OpenCluster): V2Node {
   return leaf(`/${cluster.token}/_config/size`, String(cluster.size), cluster.createdIndex);
 }
 
-export function configNode(cluster: TokenCluster): V2Node {
+export function configNode(cluster: OpenCluster): V2Node {
   return directory(`/${cluster.token}/_config`, [sizeNode(cluster)], cluster.createdIndex);
 }
 
@@ -44,7 +44,7 @@ function leaf(key: string, value: string, index: number): V2Node {
   return { key, value, modifiedIndex: index, createdIndex: index };
 }
 
-function directory(key: string, nodes: readonly V2Node[], index: number): V2Node {
+export function directory(key: string, nodes: readonly V2Node[], index: number): V2Node {
   return {
     key,
     dir: true,

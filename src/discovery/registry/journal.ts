@@ -2,7 +2,8 @@
  * Lets zone transfers read the registry as it was at one index, and the tokens that have changed since an earlier one.
  * sqlite/sqlite-journal.ts and etcd/etcd-journal.ts implement it, and docs/internals/registry.md explains the design.
  */
-import type { Token, TokenCluster } from "../rules/cluster.ts";
+import type { Token } from "../rules/cluster.ts";
+import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 import { type PublishedCluster, toPublishedCluster } from "../rules/dns-records.ts";
 
 /** A secondary that is more changes behind than this gets the whole zone. */
@@ -16,8 +17,6 @@ const SERIAL_TICK_MS = 10;
 export const SERIAL_CYCLE = 1_000_000_000;
 /** A serial may be an hour ahead of the clock, after a burst of changes or because another machine has set it. */
 const SERIALS_AHEAD_MAX = 3_600_000 / SERIAL_TICK_MS;
-
-export type OnDamaged = (token: Token, error: unknown) => void;
 
 /** The clusters at one index, including those that had expired but were not deleted yet. */
 export interface RegistryView {
@@ -35,8 +34,7 @@ export interface RegistryChanges {
 
 export interface RegistryVersion extends RegistryView {
   readonly index: number;
-  /** Yields every cluster, except those whose stored messages are damaged. */
-  all(onDamaged: OnDamaged): AsyncIterable<PublishedCluster>;
+  all(): AsyncIterable<PublishedCluster>;
   /** Returns about how many tokens `all` has to read. */
   countTokens(): Promise<number>;
   /**
@@ -46,18 +44,8 @@ export interface RegistryVersion extends RegistryView {
   findChanges(since: number): Promise<RegistryChanges | undefined>;
 }
 
-/** Like `toPublishedCluster`, but a cluster whose stored messages are damaged publishes nothing. */
-export function toPublishedOrNothing(
-  cluster: TokenCluster | undefined,
-  onDamaged?: OnDamaged,
-): PublishedCluster | undefined {
-  if (cluster === undefined) return undefined;
-  try {
-    return toPublishedCluster(cluster);
-  } catch (error) {
-    onDamaged?.(cluster.token, error);
-    return undefined;
-  }
+export function toPublishedOrNothing(state: StoredTokenState): PublishedCluster | undefined {
+  return isCluster(state) ? toPublishedCluster(state) : undefined;
 }
 
 /**

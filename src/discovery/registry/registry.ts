@@ -1,14 +1,15 @@
 /**
  * The interface of the store that holds the service's tokens. sqlite/ implements it for one process, and etcd/ for
- * several front ends. Every method that reaches the store can throw an EnvironmentError.
+ * several front ends. Every method that reaches the store can throw an EnvironmentError. A damaged record fails the
+ * reads and updates of its own token, and everything that lists tokens skips it.
  */
 
-import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
-import type { RegistrationPlan, StoredTokenState } from "../rules/cluster-rules.ts";
+import type { Token, TokenCluster, TokenMember, TokenRecord, Tombstone } from "../rules/cluster.ts";
+import type { StoredTokenState } from "../rules/cluster-rules.ts";
 import type { TokenQuery } from "../rules/requests.ts";
 import type { ChangeListeners } from "./change-listeners.ts";
 import type { RegistryVersion } from "./journal.ts";
-import type { StoreStats } from "./store.ts";
+import type { OnDamaged, StoreStats } from "./store.ts";
 import type { Usage } from "./usage.ts";
 
 export interface ClusterPage {
@@ -19,7 +20,7 @@ export interface ClusterPage {
 
 /** A few stored clusters and tombstones, including expired ones. */
 export interface StatePage {
-  readonly states: readonly (TokenCluster | Tombstone)[];
+  readonly states: readonly TokenRecord[];
   /** Undefined at the end of the registry. An empty page does not mark the end. */
   readonly next: string | undefined;
   /** Drops tombstones of this page before they are due, and returns those that were still stored. */
@@ -44,9 +45,11 @@ export type Freshness = "current" | "watched" | "dns";
 export interface Decision<T> {
   readonly result: T;
   /** The states that the token passes through. Without any, nothing is stored. */
-  readonly states?: readonly (TokenCluster | Tombstone)[];
+  readonly states?: readonly TokenRecord[];
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
+  /** The member that waits for this response. If this front end dies before it responds, the member can retry at another. */
+  readonly registered?: TokenMember | undefined;
 }
 
 /**
@@ -54,6 +57,13 @@ export interface Decision<T> {
  * last run counts.
  */
 export type Decide<T> = (state: StoredTokenState, nextIndex: number) => Decision<T>;
+
+export interface UpdateOptions {
+  /** Whether the token was just minted, so that nobody knows it unless the update succeeds. */
+  readonly isNew?: boolean;
+  /** Aborted when the caller no longer reports lost responses to registrations. */
+  readonly stopping?: AbortSignal;
+}
 
 export interface Updated<T> {
   readonly result: T;
@@ -70,30 +80,20 @@ export interface ExpiredTokens {
 }
 
 export interface Registry {
-  /** See `Discovery.index`. */
+  /** See `LiveTokens.index`. */
   readonly index: number;
-  /** See `Discovery.baseIndex`. */
+  /** See `LiveTokens.baseIndex`. */
   readonly baseIndex: number;
   readonly listeners: ChangeListeners;
   readonly usage: Usage;
   /** Reads a token. A caller that subscribes in the same turn of the event loop misses no later change. */
   read(token: Token, freshness: Freshness): Promise<TokenRead>;
-  /** Stores a cluster with a newly minted token. `build` may run again. @throws RefusedError domain_taken, idempotency_key_used. */
-  insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster>;
   /**
    * Applies a decision to a token. It resolves or rejects only once the state that the decision saw is durable. Updates
    * of one token keep their order.
+   * @throws RefusedError domain_taken, idempotency_key_used.
    */
-  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>>;
-  /**
-   * Like `update`, for a registration. If this front end dies before it responds, the member can retry at any other.
-   * @param stopping Aborted when the caller no longer reports lost responses.
-   */
-  register(
-    token: Token,
-    decide: Decide<RegistrationPlan>,
-    stopping: AbortSignal,
-  ): Promise<Updated<RegistrationPlan>>;
+  update<T>(token: Token, decide: Decide<T>, options?: UpdateOptions): Promise<Updated<T>>;
   /** Returns the stored token whose `computeHashedLabel` is `label`. It may have expired or been deleted. */
   findTokenByLabel(label: string): Promise<Token | undefined>;
   /** Returns the token that has this `idempotencyHash`, until its tombstone is dropped. It sees every acknowledged change. */
@@ -103,7 +103,7 @@ export interface Registry {
   /** Returns whether a cluster owns a subdomain of `domain`. */
   hasDomainBelow(domain: string): Promise<boolean>;
   /** Reads the current version for a zone transfer. The registry must have been opened with zone settings. */
-  readVersion(): Promise<RegistryVersion>;
+  readVersion(onDamaged: OnDamaged): Promise<RegistryVersion>;
   /**
    * Reads the next few clusters in the store's own order, including expired ones. It may omit those that do not match.
    * @throws RefusedError bad_cursor.
@@ -135,7 +135,7 @@ export interface Registry {
   stats(): Promise<StoreStats>;
   /** Checks that the store accepts writes, with a write that clients cannot see. */
   checkWritable(): Promise<void>;
-  /** See `Discovery.checkReady`. */
+  /** See `LiveTokens.checkReady`. */
   checkReady(): void;
   /** Resolves when every update has been stored or has failed. */
   settled(): Promise<void>;

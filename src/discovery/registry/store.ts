@@ -1,22 +1,23 @@
 /** The changes, errors and figures of a registry's storage. */
 
-import { assert } from "#lib/assert.ts";
+import { must } from "#lib/assert.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { type AdviceOptions, EnvironmentError, formatProblem, getErrorMessage } from "#lib/errors.ts";
-import type { Token, TokenCluster, Tombstone } from "../rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
+import type { TokenCluster, TokenRecord } from "../rules/cluster.ts";
+import { getCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
 
-/** A change to one token: it saves a cluster or replaces it with a tombstone. A new cluster has no `before`. */
-export type StoreChange = { readonly token: Token } & (
-  | { readonly before: TokenCluster | undefined; readonly after: TokenCluster; readonly tombstone?: never }
-  | { readonly before: TokenCluster; readonly after: undefined; readonly tombstone: Tombstone }
-);
+/** A change to one token. A new cluster has no `before`. */
+export interface StoreChange {
+  readonly before: TokenCluster | undefined;
+  readonly after: TokenRecord;
+  /** The index that created the cluster, which a tombstone's own record does not say. */
+  readonly createdIndex: number;
+}
 
-export function toStoreChange(old: StoredTokenState, next: TokenCluster | Tombstone): StoreChange {
-  const { token } = next;
-  if (isCluster(next)) return { token, before: isCluster(old) ? old : undefined, after: next };
-  assert(isCluster(old), () => "a tombstone must replace a cluster");
-  return { token, before: old, after: undefined, tombstone: next };
+export function toStoreChange(old: StoredTokenState, after: TokenRecord): StoreChange {
+  const before = getCluster(old);
+  const { createdIndex } = must(getCluster(after) ?? before, () => "a tombstone must replace a cluster");
+  return { before, after, createdIndex };
 }
 
 /** The store works, but it cannot hold one change. The rules should have rejected that change, so this is a bug. */
@@ -28,12 +29,6 @@ export class RejectedChangeError extends Error {
     super(`the store rejected a change: ${getErrorMessage(cause)}`, { cause });
     this.change = change;
   }
-
-  /** Returns the rejected change of a batch, and the later changes of its token, which were decided on top of it. */
-  selectLost<T extends StoreChange>(batch: readonly T[]): T[] {
-    const position = batch.findIndex((change) => change === this.change);
-    return batch.slice(position).filter(({ token }) => token === this.change.token);
-  }
 }
 
 /** The store is unusable. The message contains the store's location, so log it but do not send it to clients. */
@@ -44,6 +39,24 @@ export class StoreError extends EnvironmentError {
     super(code, `registry ${location}: ${problem}`, options);
     this.reason = formatProblem({ problem, advice: options?.advice });
   }
+}
+
+/** Receives the error for each damaged record that is skipped. */
+export type OnDamaged = (error: StoreError) => void;
+
+/**
+ * Creates the error for a record that fails its schema. Nothing changes or deletes such a record, so it can be repaired.
+ * @param place Where the operator finds it in the store, such as `row 12`.
+ */
+export function createDamageError(location: string, place: string): StoreError {
+  return new StoreError(
+    "record_damaged",
+    location,
+    `a token's record is damaged or from a newer version (${place})`,
+    {
+      advice: "the operator can repair or delete it; see `quorate docs discovery/upgrade damaged-records`",
+    },
+  );
 }
 
 /** The code of a StoreError for a store that does not respond. */

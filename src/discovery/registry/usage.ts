@@ -5,7 +5,7 @@
 
 import { ANNOUNCEMENT_TTL_MS } from "#discovery-api/signed/messages.ts";
 import { isCoveredBy, isFault, SILENT_AFTER_MS } from "#discovery-api/signed/reported-health.ts";
-import { isCluster, type StoredTokenState } from "../rules/cluster-rules.ts";
+import type { StoredTokenState } from "../rules/cluster-rules.ts";
 import type { Amounts } from "../rules/footprint.ts";
 import { assessTokenHealth } from "../rules/signed/current-members.ts";
 import { getStoredReport, listAnnouncements } from "../rules/signed/stored-messages.ts";
@@ -91,7 +91,7 @@ export interface HealthCourse {
 
 /** Returns undefined for a token without a health, such as an open token. */
 export function predictHealth(state: StoredTokenState): HealthCourse | undefined {
-  if (!isCluster(state) || state.signed === undefined) return undefined;
+  if (state?.kind !== "signed") return undefined;
   const report = getStoredReport(state);
   const faults = listAnnouncements(state, 0).filter((each) => isFault(each) && !isCoveredBy(report, each));
   const faultsUntil = Math.max(0, ...faults.map(({ time }) => time + ANNOUNCEMENT_TTL_MS));

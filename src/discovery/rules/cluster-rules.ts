@@ -5,8 +5,9 @@
 
 import { CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/messages.ts";
 import { assert } from "#lib/assert.ts";
-import { plural } from "#lib/plural.ts";
 import {
+  type FoundingCluster,
+  getExpiry,
   getMemberRole,
   hasRegistered,
   isSealed,
@@ -14,9 +15,10 @@ import {
   listRegisteredVoters,
   type MemberId,
   type MemberRole,
-  type Token,
+  type OpenCluster,
   type TokenCluster,
   type TokenMember,
+  type TokenRecord,
   type Tombstone,
 } from "./cluster.ts";
 import {
@@ -26,15 +28,14 @@ import {
   isSameMachine,
   type NewMember,
 } from "./conflicts.ts";
-import { checkNotDnsToken, createDnsToken } from "./dns-token.ts";
-import { checkDomain } from "./domain-name.ts";
-import { checkLabel, checkSrvName } from "./label.ts";
+import { rejectDiscovery } from "./dns-token.ts";
 import { computeDiscoveryMemberId, getIdForProtocol } from "./member-id.ts";
 import { type MemberValue, parseMemberValue } from "./member-value.ts";
 import { isLocalOnly, toUrlTexts } from "./peer-url.ts";
 import { rejectRequest, TokenGoneError } from "./rejection.ts";
-import type { Caller, CreateRequest, Ownership, RegisterRequest } from "./requests.ts";
+import type { Caller, RegisterRequest } from "./requests.ts";
 import type { Moment, Rules } from "./rule-inputs.ts";
+import { SIGNED_ONLY } from "./signed/signed-only.ts";
 import { getStoredDescriptor } from "./signed/stored-messages.ts";
 
 /**
@@ -61,99 +62,20 @@ export interface SignedMoment extends Moment {
 /** The effect of a request on its token. */
 export interface RuleOutcome {
   /** The token afterwards. It is the input object itself if nothing needs to be stored. */
-  readonly state: TokenCluster | Tombstone;
+  readonly state: StoredTokenState;
   /** The number of indexes used. Default: 0. */
   readonly events?: number;
-  /** Set if a signed message has added a founder. */
+  /** Set if the request is a registration. */
   readonly plan?: RegistrationPlan;
-}
-
-// ---- creating
-
-/**
- * Creates a cluster for a minted token. Uses one index, plus one for each member of a DNS token.
- * @throws RefusedError size_out_of_range, bad_domain, domain_not_allowed, bad_srv_name, or like `createDnsToken`.
- */
-export function createCluster(
-  rules: Rules,
-  token: Token,
-  request: CreateRequest,
-  moment: Moment,
-): TokenCluster {
-  checkSize(rules, request.size);
-  const domain = request.domain === undefined ? undefined : checkDomain(rules.allowedDomains, request.domain);
-  const { members = [], idempotencyHash, parametersHash } = request;
-  const srvName = request.srvName && checkSrvName(request.srvName);
-  const cluster: TokenCluster = {
-    token,
-    kind: "minted",
-    size: request.size,
-    createdIndex: moment.nextIndex,
-    createdAt: moment.now,
-    expiresAt: domain === undefined ? moment.now + rules.tokenTtlMs : undefined,
-    domain,
-    clientPort: request.clientPort,
-    label: checkLabel(request.label),
-    createdBy: request.caller?.keyName,
-    createdFrom: request.caller?.from,
-    ownerKeyHash: request.ownerKeyHash,
-    refusals: undefined,
-    signed: undefined,
-    members: [],
-    removed: [],
-    sealedIndex: undefined,
-    ...(srvName && { srvName }),
-    ...(idempotencyHash && { idempotencyHash, parametersHash }),
-  };
-  return members.length === 0 ? cluster : createDnsToken(rules, cluster, members);
-}
-
-/**
- * Creates a cluster for a token that the client named (`PUT …/TOKEN/_config/size`). Uses one index.
- * @param existing The token's live cluster, which is returned unchanged if it has the same size.
- * @throws RefusedError size_out_of_range, size_fixed.
- */
-export function createCustomCluster(
-  rules: Rules,
-  token: Token,
-  size: number,
-  existing: TokenCluster | undefined,
-  moment: Moment,
-  ownership?: Ownership,
-): TokenCluster {
-  if (existing === undefined)
-    return { ...createCluster(rules, token, { ...ownership, size }, moment), kind: "custom" };
-  if (existing.size === size) return existing;
-  return rejectRequest(
-    "size_fixed",
-    `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}`,
-    { advice: "use another token" },
-  );
-}
-
-/** @throws RefusedError size_out_of_range. */
-export function checkSize({ maxSize }: Rules, size: number): void {
-  if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
-  rejectRequest(
-    "size_out_of_range",
-    `a cluster cannot have size ${size}: expected a whole number from 1 to ${maxSize}`,
-  );
-}
-
-export function rejectTakenDomain(domain: string): never {
-  return rejectRequest(
-    "domain_taken",
-    `another cluster owns the domain ${domain}: choose another domain, or ask the operator whether that token is still in use: \`quorate token list --domain ${domain}\``,
-  );
 }
 
 // ---- registering
 
-export interface RegistrationPlan {
+export interface RegistrationPlan<C extends FoundingCluster = FoundingCluster> {
   /** False if the request repeats an existing registration, which creates no event. */
   readonly created: boolean;
   /** The resulting cluster. It is the input object itself if nothing needs to be stored. */
-  readonly cluster: TokenCluster;
+  readonly cluster: C;
   readonly member: TokenMember;
   /** The member's position in `cluster.members`, from 0. */
   readonly rank: number;
@@ -164,14 +86,13 @@ export interface RegistrationPlan {
 
 /**
  * Registers a member. Uses one index if the member is new.
- * @throws RefusedError dns_only, value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
+ * @throws RefusedError value_malformed, member_exists, defaulted_url, too_many_members, or an error of conflicts.ts.
  */
-export function registerMember(
-  cluster: TokenCluster,
+export function registerMember<C extends FoundingCluster>(
+  cluster: C,
   request: RegisterRequest,
   moment: Moment,
-): RegistrationPlan {
-  checkNotDnsToken(cluster);
+): RegistrationPlan<C> {
   const parsed = parseMemberValue(request.value);
   const rank = cluster.members.findIndex(
     (member) => getIdForProtocol(request.protocol, cluster.token, member) === request.id,
@@ -185,12 +106,12 @@ export function registerMember(
     : repeatRegistration(cluster, request, parsed, existing, rank, moment.now);
 }
 
-function addMember(
-  cluster: TokenCluster,
+function addMember<C extends FoundingCluster>(
+  cluster: C,
   request: RegisterRequest,
   parsed: MemberValue,
   { now, nextIndex }: Moment,
-): RegistrationPlan {
+): RegistrationPlan<C> {
   assert(
     nextIndex > (cluster.members.at(-1)?.createdIndex ?? cluster.createdIndex),
     () => `index ${nextIndex} is not above the cluster's last index: the registry's index decreased`,
@@ -231,7 +152,7 @@ function addMember(
     answered: !needsConfirmation(request, role),
     connection: request.connection,
   };
-  const after: TokenCluster = {
+  const after: C = {
     ...cluster,
     members: [...cluster.members, member],
     sealedIndex: rank + 1 === cluster.size ? nextIndex : cluster.sealedIndex,
@@ -248,7 +169,7 @@ function needsConfirmation({ protocol }: RegisterRequest, role: MemberRole): boo
 function matchDiscoveryUrl(
   { protocol, id, discoveryUrls }: RegisterRequest,
   peerUrls: readonly string[],
-  cluster: TokenCluster,
+  cluster: FoundingCluster,
 ): string | undefined {
   if (protocol === "v3") return undefined;
   const matches = (url?: string): boolean =>
@@ -259,14 +180,14 @@ function matchDiscoveryUrl(
   );
 }
 
-function repeatRegistration(
-  cluster: TokenCluster,
+function repeatRegistration<C extends FoundingCluster>(
+  cluster: C,
   request: RegisterRequest,
   parsed: MemberValue,
   existing: TokenMember,
   rank: number,
   now: number,
-): RegistrationPlan {
+): RegistrationPlan<C> {
   const role = getMemberRole(cluster, rank);
   if (existing.value !== request.value) rejectTakenId(request.id, existing);
   if (role === "member") checkSameProtocol(request, listRegisteredVoters(cluster));
@@ -305,6 +226,7 @@ function repeatRegistration(
     answered,
     connection: request.connection,
     from: existing.from === "" ? request.from : existing.from,
+    isReserved: undefined,
   };
   return { ...plan, cluster: replaceMember(cluster, existing, member), member };
 }
@@ -317,7 +239,7 @@ function rejectTakenId(id: MemberId, holder: TokenMember): never {
   );
 }
 
-function replaceMember(cluster: TokenCluster, before: TokenMember, after: TokenMember): TokenCluster {
+function replaceMember<C extends FoundingCluster>(cluster: C, before: TokenMember, after: TokenMember): C {
   return { ...cluster, members: cluster.members.map((old) => (old === before ? after : old)) };
 }
 
@@ -328,10 +250,11 @@ function replaceMember(cluster: TokenCluster, before: TokenMember, after: TokenM
  * @returns undefined if this is not the watch of a registered member for its own key.
  */
 export function confirmFounder(
-  cluster: TokenCluster,
+  cluster: StoredTokenState,
   id: MemberId,
   waitIndex: number,
-): { readonly cluster: TokenCluster; readonly member: TokenMember } | undefined {
+): { readonly cluster: OpenCluster; readonly member: TokenMember } | undefined {
+  if (cluster?.kind !== "open") return undefined;
   const found = cluster.members.find((each) => each.id === id && each.createdIndex === waitIndex);
   if (found === undefined || !hasRegistered(found)) return undefined;
   if (!isUnconfirmed(found)) return { cluster, member: found };
@@ -346,10 +269,11 @@ export function confirmFounder(
  * @returns undefined if nothing changes.
  */
 export function markResponseLost(
-  cluster: TokenCluster,
+  cluster: StoredTokenState,
   id: MemberId,
   createdIndex: number,
-): TokenCluster | undefined {
+): OpenCluster | undefined {
+  if (cluster?.kind !== "open") return undefined;
   const member = listRegisteredVoters(cluster).find(
     (candidate) => candidate.id === id && candidate.createdIndex === createdIndex && candidate.answered,
   );
@@ -358,10 +282,11 @@ export function markResponseLost(
 
 /** The inverse of `markResponseLost`. */
 export function markResponseSent(
-  cluster: TokenCluster,
+  cluster: StoredTokenState,
   id: MemberId,
   createdIndex: number,
-): TokenCluster | undefined {
+): OpenCluster | undefined {
+  if (cluster?.kind !== "open") return undefined;
   const member = cluster.members.find((each) => each.id === id && each.createdIndex === createdIndex);
   return member?.answered === false
     ? replaceMember(cluster, member, { ...member, answered: true })
@@ -375,15 +300,19 @@ export function markResponseSent(
  * @param now Milliseconds since 1970.
  */
 export function isExpired(cluster: TokenCluster, now: number): boolean {
-  return cluster.expiresAt !== undefined && now >= cluster.expiresAt;
+  return now >= (getExpiry(cluster) ?? Number.POSITIVE_INFINITY);
 }
 
 /** The stored state of a token. Undefined means that the token is unknown. */
-export type StoredTokenState = TokenCluster | Tombstone | undefined;
+export type StoredTokenState = TokenRecord | undefined;
 
 /** False for a tombstone, and for a token that does not exist. */
 export function isCluster(stored: StoredTokenState): stored is TokenCluster {
-  return stored !== undefined && "members" in stored;
+  return stored !== undefined && stored.kind !== "tombstone";
+}
+
+export function getCluster(stored: StoredTokenState): TokenCluster | undefined {
+  return isCluster(stored) ? stored : undefined;
 }
 
 /** Applies expiry to a stored state: an expired cluster becomes a tombstone, and an expired tombstone disappears. */
@@ -394,27 +323,35 @@ export function applyExpiry(rules: Rules, stored: StoredTokenState, now: number)
 
 /** Returns the tombstone of a cluster that has expired or is deleted now. */
 export function toTombstoneAt(rules: Rules, cluster: TokenCluster, now: number): Tombstone {
-  const { expiresAt } = cluster;
+  const expiresAt = getExpiry(cluster);
   if (expiresAt === undefined || now < expiresAt) return toDeletionTombstone(rules, cluster, now);
-  return { ...toDeletionTombstone(rules, { ...cluster, signed: undefined }, expiresAt), reason: "expired" };
+  return toTombstone(cluster, "expired", expiresAt, rules.tokenTtlMs);
+}
+
+/** @param at Milliseconds since 1970. */
+export function toTombstone(
+  cluster: TokenCluster,
+  reason: Tombstone["reason"],
+  at: number,
+  keptMs: number,
+): Tombstone {
+  const { token, createdBy, createdFrom, idempotencyHash } = cluster;
+  return {
+    kind: "tombstone",
+    token,
+    createdBy,
+    createdFrom,
+    idempotencyHash,
+    reason,
+    at,
+    forgetAt: at + keptMs,
+  };
 }
 
 /** Returns the tombstone of a token that is deleted now. */
-export function toDeletionTombstone(
-  rules: Rules,
-  cluster: Pick<TokenCluster, "token" | "signed" | "createdBy" | "createdFrom" | "idempotencyHash">,
-  now: number,
-): Tombstone {
-  const deletion = {
-    token: cluster.token,
-    reason: "deleted",
-    at: now,
-    forgetAt: now + rules.tokenTtlMs,
-    ...(cluster.createdBy && { createdBy: cluster.createdBy }),
-    createdFrom: cluster.createdFrom,
-    ...(cluster.idempotencyHash && { idempotencyHash: cluster.idempotencyHash }),
-  } as const;
-  if (cluster.signed === undefined) return deletion;
+export function toDeletionTombstone(rules: Rules, cluster: TokenCluster, now: number): Tombstone {
+  const deletion = toTombstone(cluster, "deleted", now, rules.tokenTtlMs);
+  if (cluster.kind !== "signed") return deletion;
   // Anybody may have read the token's messages, so keep the tombstone for as long as a replayed message could create
   // the token again.
   const { time = 0, foundUntil = 0 } = getStoredDescriptor(cluster) ?? {};
@@ -451,4 +388,17 @@ export function requireLive(state: StoredTokenState, caller?: Caller): TokenClus
   if (!isCluster(state)) return rejectMissingToken(state);
   caller?.authorize?.(state);
   return state;
+}
+
+/**
+ * Keeps etcd's discovery protocols away from the other kinds of token.
+ * @throws RefusedError dns_only, signed_only.
+ */
+export function requireOpen(
+  cluster: TokenCluster,
+  dns?: { getDomain(cluster: TokenCluster): string | undefined },
+): OpenCluster {
+  if (cluster.kind === "dns") rejectDiscovery(cluster, dns?.getDomain(cluster));
+  if (cluster.kind === "signed") rejectRequest("signed_only", SIGNED_ONLY);
+  return cluster;
 }

@@ -68,7 +68,7 @@ export function isSameMachine(a: string, b: string): boolean {
 }
 
 /** Example: `member "infra0"`. */
-export function describeMemberByName({ name }: TokenMember): string {
+export function describeMemberByName({ name }: { readonly name: string }): string {
   return `member ${JSON.stringify(name)}`;
 }
 

@@ -5,16 +5,15 @@
 
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { listUnhealthyMembers } from "#discovery-api/signed/reported-health.ts";
-import { isDnsToken, isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
+import { isPermanent, isSealed, type TokenCluster } from "./cluster.ts";
 import { getWantedSize, hasReported, listCurrentMembers } from "./signed/current-members.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
 
 /** Everything that a cluster's records depend on. It has no times, so its JSON only changes if DNS may change. */
-export interface PublishedCluster extends Pick<TokenCluster, "token" | "domain" | "srvName" | "clientPort"> {
+export interface PublishedCluster extends Pick<TokenCluster, "token" | "kind" | "settings"> {
   /** The number of voting members that the cluster wants. */
   readonly size: number;
   readonly isSealed: boolean;
-  readonly isDnsToken?: true | undefined;
   /** Whether it is an open token that expires. A signed token lasts as long as its cluster. */
   readonly expires: boolean;
   readonly hasReported: boolean;
@@ -23,17 +22,14 @@ export interface PublishedCluster extends Pick<TokenCluster, "token" | "domain" 
   readonly unhealthyIds: readonly string[];
 }
 
-/** Throws if the store has damaged the cluster's signed messages. */
 export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
   return {
     token: cluster.token,
-    domain: cluster.domain,
-    srvName: cluster.srvName,
-    clientPort: cluster.clientPort,
+    kind: cluster.kind,
+    settings: cluster.settings,
     size: getWantedSize(cluster),
     isSealed: isSealed(cluster),
-    isDnsToken: isDnsToken(cluster) || undefined,
-    expires: cluster.signed === undefined && !isPermanent(cluster),
+    expires: cluster.kind === "open" && !isPermanent(cluster),
     hasReported: hasReported(cluster),
     members: listCurrentMembers(cluster),
     unhealthyIds: listUnhealthyMembers(getStoredReport(cluster)?.health),

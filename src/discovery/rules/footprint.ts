@@ -4,19 +4,21 @@ import { CLOCK_SKEW_MAX_MS, type Envelope, SIGNED_TOKEN } from "#discovery-api/s
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import {
+  type DnsMember,
   hasRegistered,
   isPermanent,
   listRegisteredVoters,
   type TokenCluster,
   type TokenMember,
-  type Tombstone,
+  type TokenRecord,
 } from "./cluster.ts";
 import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
 import { rejectRequest } from "./rejection.ts";
+import { getWantedSize } from "./signed/current-members.ts";
 import { listAnnouncements } from "./signed/stored-messages.ts";
 
-/** The overhead of field names, numbers and keys in etcd's JSON, which is larger than an SQLite row. */
-const FIXED_BYTES = { token: 544, tombstone: 320, member: 200, removal: 128, refusal: 64, envelope: 256 };
+/** The overhead of field names, numbers and keys in a store. */
+const FIXED_BYTES = { token: 544, tombstone: 320, member: 176, removal: 128, refusal: 64, envelope: 256 };
 /** The two hashes of an idempotency key, and the index entry that maps the key's hash to the token. */
 const IDEMPOTENCY_BYTES = 256;
 /** About twice what an ordinary founder takes. */
@@ -41,22 +43,21 @@ export interface Amounts {
 }
 
 export interface Footprint extends Readonly<Amounts> {
-  /** The creator's network, or `key NAME`. It is empty for a token from a release that recorded no creator. */
+  /** The creator's network, or `key NAME`. It is empty if the creator is unknown. */
   readonly network: string;
   /** Milliseconds since 1970, or 0 for a kind of token that is never protected. */
   readonly protectedUntil: number;
 }
 
 /** Caches the size of each member. Members are immutable, and a token can have a thousand of them. */
-const memberSizes = new WeakMap<TokenMember, number>();
+const memberSizes = new WeakMap<TokenMember | DnsMember, number>();
 
 /** Only strangers have limits per network, and only their tokens are evicted. */
 export function isStranger(network: string): boolean {
   return network !== "" && !network.startsWith("key ");
 }
 
-/** Any change of the result needs a migration that empties SQLite's table `footprints`, which is then filled again. */
-export function computeFootprint(state: TokenCluster | Tombstone): Footprint {
+export function computeFootprint(state: TokenRecord): Footprint {
   const { createdBy, createdFrom = "" } = state;
   const network = createdBy === undefined ? identifyClient(createdFrom).network : `key ${createdBy}`;
   const { own, founders, others } = measureParts(state);
@@ -78,7 +79,7 @@ export function computeFootprint(state: TokenCluster | Tombstone): Footprint {
 }
 
 /** Returns an upper estimate of the bytes of one version of a token. */
-export function estimateStoredBytes(state: TokenCluster | Tombstone): number {
+export function estimateStoredBytes(state: TokenRecord): number {
   const { own, founders, others } = measureParts(state);
   return own + founders + others;
 }
@@ -104,27 +105,29 @@ export function checkTokenSize(
   // A high --max-size allows clusters whose founders alone need more than `bytesMax`.
   check("this token", estimateFoundedBytes, Math.max(bytesMax, getFoundersRoom(after) + bytesMax / 4));
   check("this token's rejected registrations", getRefusalsBytes, bytesMax / 8);
-  check("this token's deleted members", ({ removed }) => removed.length * FIXED_BYTES.removal, bytesMax / 8);
+  check("this token's deleted members", getRemovalsBytes, bytesMax / 8);
 }
 
 function estimateFoundedBytes(cluster: TokenCluster): number {
+  if (cluster.kind === "dns") return estimateStoredBytes(cluster);
   const missing = cluster.size - listRegisteredVoters(cluster).filter(hasRegistered).length;
   return estimateStoredBytes(cluster) + missing * FOUNDER_BYTES;
 }
 
 /** A signed token gets room for two more machines, because spares and replacements announce themselves too. */
-function getFoundersRoom({ size, signed }: TokenCluster): number {
-  return signed === undefined ? size * FOUNDER_BYTES : (size + 2) * SIGNED_FOUNDER_BYTES;
+function getFoundersRoom(cluster: TokenCluster): number {
+  if (cluster.kind === "signed") return (cluster.size + 2) * SIGNED_FOUNDER_BYTES;
+  return getWantedSize(cluster) * FOUNDER_BYTES;
 }
 
-function getProtectedUntil(state: TokenCluster | Tombstone): number {
+function getProtectedUntil(state: TokenRecord): number {
   if (!isCluster(state)) {
     // Keep a deleted signed token's tombstone for as long as anybody could replay its last report or registrations.
     const blocksReplays = state.reason === "deleted" && SIGNED_TOKEN.test(state.token);
     return blocksReplays ? Math.ceil(state.at + 2 * CLOCK_SKEW_MAX_MS) : 0;
   }
   if (isPermanent(state)) return FOREVER;
-  if (state.signed === undefined) return 0;
+  if (state.kind !== "signed") return 0;
   const activeAt = Math.max(
     state.signed.reportedAt ?? state.createdAt,
     ...state.members.map(({ registeredAt }) => registeredAt),
@@ -138,19 +141,21 @@ function getProtectedUntil(state: TokenCluster | Tombstone): number {
  * Measures a token's settings, what its founders and its cluster have sent, and what others have added. The name counts
  * four times, because it is also in the token's key, and in the key and value that schedule its expiry.
  */
-function measureParts(state: TokenCluster | Tombstone): { own: number; founders: number; others: number } {
+function measureParts(state: TokenRecord): { own: number; founders: number; others: number } {
   const name = 4 * getTextBytes(state.token) + (state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES);
   if (!isCluster(state)) return { own: FIXED_BYTES.tombstone + name, founders: 0, others: 0 };
-  const { domain = "", label = "", createdBy = "", srvName = "", signed } = state;
-  const own = FIXED_BYTES.token + name + 2 * domain.length + label.length + createdBy.length + srvName.length;
-  let founders = state.removed.length * FIXED_BYTES.removal;
+  const { settings, createdBy = "" } = state;
+  // A domain is also the key by which it is claimed.
+  const own =
+    FIXED_BYTES.token + name + createdBy.length + getTextBytes(settings) + (settings.domain?.length ?? 0);
+  let founders = getRemovalsBytes(state);
   let others = getRefusalsBytes(state);
   for (const [rank, member] of state.members.entries()) {
-    if (rank < state.size) founders += getMemberBytes(member);
+    if (state.kind === "dns" || rank < state.size) founders += getMemberBytes(member);
     else others += getMemberBytes(member);
   }
-  if (signed !== undefined) {
-    const { descriptor, report, registrations, announcements = [] } = signed;
+  if (state.kind === "signed") {
+    const { descriptor, report, registrations, announcements = [] } = state.signed;
     for (const each of [descriptor, report, ...registrations, ...announcements])
       founders += getEnvelopeBytes(each);
   }
@@ -161,11 +166,16 @@ function getRefusalsBytes({ refusals = [] }: TokenCluster): number {
   return refusals.reduce((sum, it) => sum + FIXED_BYTES.refusal + getTextBytes(Object.values(it).join()), 0);
 }
 
-function getMemberBytes(member: TokenMember): number {
+function getRemovalsBytes(cluster: TokenCluster): number {
+  return cluster.kind === "open" ? cluster.removed.length * FIXED_BYTES.removal : 0;
+}
+
+/** Only texts are measured, so that a confirmation or a higher index does not count as growth. */
+function getMemberBytes(member: TokenMember | DnsMember): number {
   let bytes = memberSizes.get(member);
   if (bytes === undefined) {
-    const { value, name, peerUrls, from, discoveryUrl = "", connection = "" } = member;
-    bytes = FIXED_BYTES.member + getTextBytes([value, name, from, discoveryUrl, connection, ...peerUrls]);
+    const texts = Object.values(member).filter((value) => typeof value === "string" || Array.isArray(value));
+    bytes = FIXED_BYTES.member + getTextBytes(texts);
     memberSizes.set(member, bytes);
   }
   return bytes;
@@ -175,8 +185,8 @@ function getEnvelopeBytes(envelope: Envelope | undefined): number {
   return envelope === undefined ? 0 : FIXED_BYTES.envelope + getTextBytes(envelope.message);
 }
 
-function getTextBytes(text: string | readonly string[]): number {
-  const json = JSON.stringify(text);
+function getTextBytes(value: string | object): number {
+  const json = JSON.stringify(value);
   const isAscii = /^[ -~]*$/.test(json);
   return isAscii ? json.length : utf8Encode(json).length;
 }
@@ -188,9 +198,10 @@ export function estimateBytes(state: StoredTokenState): number {
     (sum, { name, reason, advice = "" }) => sum + 100 + 3 * (name.length + reason.length + advice.length),
     0,
   );
-  const signed = state.signed === undefined ? 0 : 8 * JSON.stringify(state.signed).length;
-  return state.members.reduce(
-    (sum, member) => sum + 400 + 4 * member.value.length,
-    512 + 64 * state.removed.length + (refused ?? 0) + signed,
-  );
+  const signed = state.kind === "signed" ? 8 * JSON.stringify(state.signed).length : 0;
+  const settings = 2 * JSON.stringify(state.settings).length;
+  let bytes = 512 + settings + getRemovalsBytes(state) + (refused ?? 0) + signed;
+  for (const member of state.members)
+    bytes += 400 + 4 * ("value" in member ? member.value : member.peerUrl).length;
+  return bytes;
 }

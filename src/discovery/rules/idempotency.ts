@@ -41,15 +41,21 @@ export function deriveIdempotency(header: string, request: CreateRequest, keyNam
     );
   const derive = (purpose: string, digits: number, ...values: unknown[]): string =>
     hash("sha256", JSON.stringify([`quorate ${purpose} 1`, keyName, key, ...values])).slice(0, digits);
-  const { size, label = "", domain, clientPort, srvName = "", members: listed = [] } = request;
-  const members = listed.map(({ name, peerUrl }) => `${name}=${peerUrl}`).toSorted();
   return {
     hashes: {
       idempotencyHash: derive("idempotency key", 32),
-      parametersHash: derive("parameters", 16, size, label, domain, clientPort, srvName, members),
+      parametersHash: derive("parameters", 16, ...listHashedParameters(request)),
     },
     ownerKey: derive("owner key", 48),
   };
+}
+
+/** Six parameters have a fixed position. Any other setting follows only if it is given, so a new one changes no hash. */
+function listHashedParameters({ size, settings = {}, members = [] }: CreateRequest): unknown[] {
+  const { label = "", domain, clientPort, srvName = "", ...others } = settings;
+  const listed = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).toSorted();
+  const given = Object.entries(others).filter(([, value]) => value !== undefined);
+  return [size, label, domain, clientPort, srvName, listed, ...given.map((it) => it.join("=")).toSorted()];
 }
 
 /**

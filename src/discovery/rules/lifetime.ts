@@ -1,6 +1,6 @@
 /** How long a token lasts: what we tell its users about that, and the rule for postponing its expiry. Pure. */
 import { formatDuration } from "#lib/flags/flags.ts";
-import { isPermanent, type TokenCluster } from "./cluster.ts";
+import { type FoundingCluster, getExpiry, isPermanent, type TokenCluster } from "./cluster.ts";
 import { rejectRequest } from "./rejection.ts";
 
 /** Ten years. A longer lifetime is assumed to be a mistake. */
@@ -12,14 +12,14 @@ export const PERMANENT_DELETION_RISK =
 
 /** Says until when a token and its DNS names last, and who needs them. The text is ASCII, so it fits into a header. */
 export function describeLifetime(cluster: TokenCluster): string {
-  const { expiresAt } = cluster;
+  const expiresAt = getExpiry(cluster);
   const end = expiresAt === undefined ? "never expire" : `expire at ${new Date(expiresAt).toISOString()}`;
   return `this token and its DNS names ${end}; ${describeDependents(cluster)}`;
 }
 
 /** Says who needs the token after the bootstrap, and so what fails without it. It follows the time of expiry. */
 export function describeDependents(cluster: TokenCluster): string {
-  if (cluster.signed !== undefined)
+  if (cluster.kind === "signed")
     return cluster.expiresAt === undefined
       ? "new machines and clients that use DNS need them, but members restart without them"
       : "new machines and clients that use DNS need them, and the cluster's reports postpone that time";
@@ -36,8 +36,8 @@ export function extendCluster(
   cluster: TokenCluster,
   byMs: number,
   now: number,
-): TokenCluster & { readonly expiresAt: number } {
-  if (cluster.expiresAt === undefined)
+): FoundingCluster & { readonly expiresAt: number } {
+  if (cluster.kind === "dns" || cluster.expiresAt === undefined)
     rejectRequest(
       "bad_extension",
       `this token ${isPermanent(cluster) ? "is permanent" : "belongs to a running cluster"} and never expires, so it needs no extension`,

@@ -2,7 +2,7 @@
  * Decides how to answer a long poll. The member list serves as the event history and lasts as long as the token. No
  * event can therefore be lost between a read and a poll, even across a restart. Pure.
  */
-import type { MemberId, TokenCluster, TokenMember } from "./cluster.ts";
+import type { MemberId, OpenCluster, TokenMember } from "./cluster.ts";
 
 export type PollResult =
   | { readonly type: "event"; readonly member: TokenMember }
@@ -16,7 +16,7 @@ export type PollResult =
  * @param waitIndex The first index that the client has not seen.
  */
 export function findPollResult(
-  cluster: TokenCluster,
+  cluster: OpenCluster,
   id: MemberId | undefined,
   waitIndex: number,
 ): PollResult {

@@ -3,15 +3,10 @@ import ipaddr from "ipaddr.js";
 import { RefusedError } from "#lib/errors.ts";
 import { includesNetwork } from "#lib/includes-network.ts";
 import { identifyClient } from "#lib/limits/client.ts";
-import {
-  hasRegistered,
-  isSealed,
-  listRegisteredVoters,
-  type TokenCluster,
-  type Tombstone,
-} from "./cluster.ts";
+import { hasRegistered, isSealed, listRegisteredVoters, type TokenRecord } from "./cluster.ts";
 import { isCluster, isExpired } from "./cluster-rules.ts";
 import { computeFootprint } from "./footprint.ts";
+import { hasReported } from "./signed/current-members.ts";
 
 const MINUTE_MS = 60_000;
 /** How long a token counts as in use after its creation, after a registration, and after the last founder's. */
@@ -50,7 +45,7 @@ export function checkPurgeQuery({ networks, label, olderThanMs, newerThanMs }: P
  * @param now Milliseconds since 1970.
  */
 export function evaluatePurge(
-  state: TokenCluster | Tombstone,
+  state: TokenRecord,
   { networks, label, olderThanMs, newerThanMs, includesProtected, previewedAt }: PurgeQuery,
   now: number,
 ): "deleted" | "kept" | undefined {
@@ -59,7 +54,7 @@ export function evaluatePurge(
   const isMatch =
     (previewedAt === undefined || ageMs >= 0) &&
     (networks === undefined || includesNetwork(networks, network)) &&
-    (label === undefined || (isCluster(state) && state.label === label)) &&
+    (label === undefined || (isCluster(state) && state.settings.label === label)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs);
   if (!isMatch) return undefined;
@@ -68,13 +63,12 @@ export function evaluatePurge(
 }
 
 /** Eviction only hits the heaviest network, but an operator's filter can match anybody, so a purge spares more. */
-function isBootstrapping(state: TokenCluster | Tombstone, now: number): boolean {
-  if (!isCluster(state) || isExpired(state, now) || state.signed?.report !== undefined) return false;
-  const times = listRegisteredVoters(state)
-    .filter(hasRegistered)
-    .map(({ registeredAt }) => registeredAt);
+function isBootstrapping(state: TokenRecord, now: number): boolean {
+  if (!isCluster(state) || isExpired(state, now) || hasReported(state)) return false;
+  const founders = state.kind === "dns" ? [] : listRegisteredVoters(state);
+  const times = founders.filter(hasRegistered).map(({ registeredAt }) => registeredAt);
   if (times.length === 0) return now - state.createdAt < IN_USE_MS.unused;
-  const isComplete = isSealed(state) && state.signed === undefined;
+  const isComplete = isSealed(state) && state.kind === "open";
   return now - Math.max(...times) < (isComplete ? IN_USE_MS.complete : IN_USE_MS.waiting);
 }
 

@@ -3,13 +3,13 @@ import { formatProblem, type RefusedError } from "#lib/errors.ts";
 import { truncate } from "#lib/truncate.ts";
 import {
   hasRegistered,
-  isDnsToken,
   listRegisteredVoters,
   type RefusedRegistration,
   type TokenCluster,
 } from "./cluster.ts";
 import { NAME_LENGTH_MAX } from "./member-value.ts";
 import type { RegisterRequest } from "./requests.ts";
+import { getSignedMessages } from "./signed/stored-messages.ts";
 
 /** The number of refusals that a token keeps. Another refusal replaces the oldest. */
 const PER_TOKEN_MAX = 10;
@@ -63,13 +63,13 @@ export function withRefusal(list: Refusals, refusal: RefusedRegistration): Refus
  * cluster has since completed or reported.
  */
 export function listOpenRefusals(cluster: TokenCluster): Refusals {
+  if (cluster.kind === "dns" || cluster.refusals === undefined) return [];
   const { refusals, members, size } = cluster;
-  if (refusals === undefined || isDnsToken(cluster)) return [];
   const voters = listRegisteredVoters(cluster).filter(hasRegistered);
   const completedAt =
     voters.length === size ? Math.max(...voters.map(({ registeredAt }) => registeredAt)) : 0;
   return refusals
-    .filter(({ time }) => time >= (cluster.signed?.reportedAt ?? completedAt))
+    .filter(({ time }) => time >= (getSignedMessages(cluster)?.reportedAt ?? completedAt))
     .filter((refusal) => refusal === refusals.findLast((other) => isSameMember(other, refusal)))
     .filter(({ name, time }) => !members.some((member) => member.name === name && member.registeredAt > time))
     .toReversed();

@@ -1,5 +1,5 @@
 /** The rule for deleting a registration. Pure. */
-import { isSealed, type MemberId, type TokenCluster, type TokenMember } from "./cluster.ts";
+import { isSealed, type MemberId, type OpenCluster, type TokenMember } from "./cluster.ts";
 import { describeMemberByName } from "./conflicts.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { Moment } from "./rule-inputs.ts";
@@ -12,11 +12,11 @@ export const REMOVALS_MAX = 1000;
  * @throws RefusedError member_unknown, sealed, waited_for, too_many_removals.
  */
 export function removeMember(
-  cluster: TokenCluster,
+  cluster: OpenCluster,
   id: MemberId,
   { nextIndex }: Moment,
   from?: string,
-): { readonly cluster: TokenCluster; readonly member: TokenMember } {
+): { readonly cluster: OpenCluster; readonly member: TokenMember } {
   const member = cluster.members.find((candidate) => candidate.id === id);
   if (member === undefined)
     return rejectRequest(

@@ -1,12 +1,10 @@
 /** Requests to the discovery service, independent of the protocol that carried them. Pure. */
 import type { Envelope, SignedMessage } from "#discovery-api/signed/messages.ts";
-import type { ClusterState, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
+import type { ClusterState, DnsMember, MemberId, Protocol, Token, TokenCluster } from "./cluster.ts";
+import type { TokenSettings } from "./settings.ts";
 
 /** A member of a DNS token: `infra0=http://10.0.1.10:2380`. */
-export interface ListedMember {
-  readonly name: string;
-  readonly peerUrl: string;
-}
+export type ListedMember = Pick<DnsMember, "name" | "peerUrl">;
 
 /** Adds a member to a DNS token, or moves it. Without a URL, it removes the member. */
 export interface MemberEdit {
@@ -25,19 +23,13 @@ export interface Caller {
   readonly authorize?: (cluster: TokenCluster) => void;
 }
 
-/** The creator and the label of a new token, minted or custom. */
-export interface Ownership extends Pick<TokenCluster, "label" | "ownerKeyHash"> {
+export interface CreateRequest
+  extends Pick<TokenCluster, "ownerKeyHash" | "idempotencyHash" | "parametersHash"> {
   readonly caller?: Caller;
-}
-
-export interface CreateRequest extends Ownership, Pick<TokenCluster, "idempotencyHash" | "parametersHash"> {
   /** The number of voting members. */
   readonly size: number;
-  readonly domain?: string | undefined;
-  /** The port for the client SRV records, from 1 to 65535. */
-  readonly clientPort?: number | undefined;
-  /** The value of `--discovery-srv-name`. Empty means none. */
-  readonly srvName?: string | undefined;
+  /** As the client gave them, before `checkSettings`. */
+  readonly settings?: TokenSettings;
   /** All members of a DNS token. Without any, the token is open. */
   readonly members?: readonly ListedMember[];
 }

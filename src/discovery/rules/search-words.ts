@@ -12,18 +12,20 @@ export function parseSearch(search: string): readonly string[] {
   return (search.toLowerCase().match(/\S+/g) ?? []).map((word) => (FIELD.test(word) ? ` ${word} ` : word));
 }
 
-/**
- * Whether a cluster matches all words. sqlite-search.ts builds the same text in SQL.
- * @param words A result of `parseSearch`.
- */
-export function hasWords(
-  { token, label, createdBy, domain, createdFrom }: TokenCluster,
-  words: readonly string[],
-): boolean {
+/** Whether a cluster matches all words. @param words A result of `parseSearch`. */
+export function hasWords(cluster: TokenCluster, words: readonly string[]): boolean {
   if (words.length === 0) return true;
-  const fields = Object.entries({ label, key: createdBy, domain, from: createdFrom })
-    .map(([name, value]) => (value ? ` ${name}:${value.toLowerCase()}` : ""))
-    .join("");
-  const text = `${hashToken(token)}${fields} `;
+  const text = buildSearchText(cluster);
   return words.every((word) => text.includes(word));
+}
+
+/** Returns a lower-case text such as `HASH label:staging from:10.0.0.1 `. */
+export function buildSearchText({ token, settings, createdBy, createdFrom }: TokenCluster): string {
+  const names = formatField("label", settings.label) + formatField("key", createdBy);
+  const places = formatField("domain", settings.domain) + formatField("from", createdFrom);
+  return `${hashToken(token)}${names}${places} `;
+}
+
+function formatField(name: string, value: string | undefined): string {
+  return value ? ` ${name}:${value.toLowerCase()}` : "";
 }

@@ -5,13 +5,7 @@
 
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import {
-  isDnsToken,
-  isSealed,
-  listRegisteredVoters,
-  type TokenCluster,
-  type TokenMember,
-} from "./cluster.ts";
+import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
 import { getCustomLabel, isHostLabel } from "./domain-name.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
 import { getWantedSize, hasReported, listCurrentVoters } from "./signed/current-members.ts";
@@ -26,14 +20,15 @@ const cache = new WeakMap<TokenCluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
 export function listTokenWarnings(cluster: TokenCluster): readonly string[] {
-  if (cluster.members.length === 0 && cluster.kind === "minted") return findSizeWarnings(cluster.size);
+  if (cluster.kind === "open" && !cluster.isCustom && cluster.members.length === 0)
+    return findSizeWarnings(cluster.size);
   const warnings = cache.get(cluster) ?? findWarnings(cluster);
   cache.set(cluster, warnings);
   return warnings;
 }
 
 function findWarnings(cluster: TokenCluster): readonly string[] {
-  const voters = (hasReported(cluster) ? listCurrentVoters(cluster) : listRegisteredVoters(cluster)).map(
+  const voters = (cluster.kind === "open" ? listRegisteredVoters(cluster) : listCurrentVoters(cluster)).map(
     withUrls,
   );
   const fault = getStoredReport(cluster)?.health?.healingFault;
@@ -43,12 +38,12 @@ function findWarnings(cluster: TokenCluster): readonly string[] {
     ...findNameWarnings(cluster, voters),
     ...findSchemeWarnings(cluster, voters),
     ...findAddressWarnings(voters),
-    ...(isDnsToken(cluster) ? [] : findDiscoveryUrlWarnings(voters)),
+    ...findDiscoveryUrlWarnings(voters),
   ];
 }
 
 interface Voter {
-  /** A reported member has no protocol. */
+  /** Only an open token's members have a protocol. */
   readonly member: Pick<TokenMember, "name" | "peerUrls"> &
     Partial<Pick<TokenMember, "protocol" | "discoveryUrl">>;
   readonly urls: readonly PeerUrl[];
@@ -87,7 +82,8 @@ export const NO_DNS_NAME =
 
 function findNameWarnings(cluster: TokenCluster, voters: readonly Voter[]): string[] {
   const warnings: string[] = [];
-  if (cluster.kind === "custom" && getCustomLabel(cluster.token) === undefined) warnings.push(NO_DNS_NAME);
+  if (cluster.kind === "open" && cluster.isCustom && getCustomLabel(cluster.token) === undefined)
+    warnings.push(NO_DNS_NAME);
   const byLower = new Map<string, Voter>();
   for (const voter of voters) {
     const { name } = voter.member;
@@ -105,15 +101,15 @@ function findNameWarnings(cluster: TokenCluster, voters: readonly Voter[]): stri
     if (/\s/.test(name))
       warnings.push(`the name ${JSON.stringify(name)} contains white space, which can break scripts`);
   }
-  if (cluster.domain !== undefined) {
+  if (cluster.settings.domain !== undefined) {
     const unnamed = voters.filter(
       ({ member }) => member.name !== "" && !isHostLabel(member.name.toLowerCase()),
     );
     if (unnamed.length > 0)
       warnings.push(
         unnamed.length === 1
-          ? `${quoteNames(unnamed)} cannot be a host name below ${cluster.domain}: its address record uses its member ID`
-          : `${quoteNames(unnamed)} cannot be host names below ${cluster.domain}: their address records use their member IDs`,
+          ? `${quoteNames(unnamed)} cannot be a host name below ${cluster.settings.domain}: its address record uses its member ID`
+          : `${quoteNames(unnamed)} cannot be host names below ${cluster.settings.domain}: their address records use their member IDs`,
       );
   }
   return warnings;

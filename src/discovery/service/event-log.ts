@@ -5,16 +5,16 @@
 
 import type { Logger } from "pino";
 import { hasSameMembers, type Purpose } from "#discovery-api/signed/messages.ts";
-import { RefusedError } from "#lib/errors.ts";
 import { identifyClient } from "#lib/limits/client.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { truncate } from "#lib/truncate.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
-import { type Token, type TokenCluster, type TokenMember } from "../rules/cluster.ts";
-import type { RegistrationPlan, RuleOutcome } from "../rules/cluster-rules.ts";
+import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
+import type { RegistrationPlan } from "../rules/cluster-rules.ts";
 import type { EditedList } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
+import type { TokenSettings } from "../rules/settings.ts";
 import { getWantedSize } from "../rules/signed/current-members.ts";
 import { getStoredReport } from "../rules/signed/stored-messages.ts";
 
@@ -42,23 +42,23 @@ export type RefusalEvent =
   | "report refused";
 
 /** The event that logs the refusal of each kind of signed message. */
-export const REFUSAL_EVENTS: Readonly<Record<Purpose, RefusalEvent>> = {
+export const REFUSAL_EVENTS: Readonly<Record<Exclude<Purpose, "registration">, RefusalEvent>> = {
   descriptor: "token refused",
-  registration: "registration refused",
   report: "report refused",
   deletion: "deletion refused",
   announcement: "report refused",
 };
-type Subject = Pick<TokenCluster, "token" | "label">;
+type Subject = { readonly token: Token; readonly settings?: TokenSettings };
 
 /** A request's effect on its token. */
-export interface TokenChange extends Pick<RuleOutcome, "plan"> {
+export interface TokenChange {
   /** Undefined if the request created the token. */
   readonly before: TokenCluster | undefined;
   /** Undefined after a deletion. */
   readonly after: TokenCluster | undefined;
   /** If the request created the token again, the expired cluster that the new one has replaced. */
   readonly ended: TokenCluster | undefined;
+  readonly plan: RegistrationPlan | undefined;
 }
 
 /**
@@ -97,7 +97,7 @@ export class EventLog {
     this.#logger.info(
       {
         token: subject && hashToken(subject.token),
-        label: subject?.label,
+        label: subject?.settings?.label,
         "key-name": caller?.keyName,
         "remote-addr": caller?.from,
         ...fields,
@@ -107,7 +107,10 @@ export class EventLog {
   }
 
   logCreation(cluster: TokenCluster, caller: Caller | undefined): void {
-    this.write("token created", cluster, caller, { size: cluster.size, domain: cluster.domain });
+    this.write("token created", cluster, caller, {
+      size: getWantedSize(cluster),
+      domain: cluster.settings.domain,
+    });
     this.#count("created");
   }
 
@@ -134,7 +137,10 @@ export class EventLog {
 
   logEdit({ change, cluster, member }: EditedList, caller: Caller | undefined): void {
     if (change === "unchanged") return;
-    const fields = { member: redactTokens(member.value, cluster), size: cluster.size };
+    const fields = {
+      member: redactTokens(`${member.name}=${member.peerUrl}`, cluster),
+      size: getWantedSize(cluster),
+    };
     this.write(`member ${change}`, cluster, caller, fields);
   }
 
@@ -163,18 +169,6 @@ export class EventLog {
 
   keyRejected(caller: Caller, reason: string): void {
     this.logRefusal("key refused", undefined, caller, { reason });
-  }
-
-  /** Logs the error if it is a RefusedError, and then throws it in any case. */
-  logAndRethrow(
-    event: RefusalEvent,
-    token: Token | undefined,
-    caller: Caller | undefined,
-    error: unknown,
-  ): never {
-    if (error instanceof RefusedError)
-      this.logRefusal(event, token && { token }, caller, { code: error.code, reason: error.message });
-    throw error;
   }
 
   logRefusal(
@@ -213,8 +207,9 @@ export class EventLog {
   }
 }
 
-function getProgressFields({ members, size }: TokenCluster): LogFields {
-  return { registered: members.length, size };
+function getProgressFields(cluster: TokenCluster): LogFields {
+  const registered = cluster.members.length;
+  return { registered, size: cluster.kind === "dns" ? registered : cluster.size };
 }
 
 /**

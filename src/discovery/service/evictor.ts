@@ -15,8 +15,8 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import type { Registry, StatePage } from "../registry/registry.ts";
 import { isOutage } from "../registry/store.ts";
-import { isPermanent, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
-import { isCluster } from "../rules/cluster-rules.ts";
+import { isPermanent, type TokenCluster, type TokenRecord, type Tombstone } from "../rules/cluster.ts";
+import { isCluster, toTombstone } from "../rules/cluster-rules.ts";
 import { computeFootprint, isStranger } from "../rules/footprint.ts";
 import { checkPurgeQuery, evaluatePurge, type PurgeQuery } from "../rules/purge.ts";
 import type { Caller } from "../rules/requests.ts";
@@ -98,7 +98,7 @@ export class Evictor {
     checkPurgeQuery(query);
     const { registry, events, now, collectExpired } = this.#options;
     const counts = new Map<string, PurgeCount>();
-    const count = (state: TokenCluster | Tombstone, isKept: boolean): void => {
+    const count = (state: TokenRecord, isKept: boolean): void => {
       const footprint = computeFootprint(state);
       const { network } = footprint;
       const none = { network, tokens: 0, permanent: 0, tombstones: 0, protected: 0, bytes: 0 };
@@ -108,8 +108,7 @@ export class Evictor {
         isKept ? { ...none, protected: 1 } : { ...none, [field]: 1, permanent, bytes: sumBytes(footprint) },
       ]);
     };
-    const isChosen = (state: TokenCluster | Tombstone): boolean =>
-      evaluatePurge(state, query, now()) === "deleted";
+    const isChosen = (state: TokenRecord): boolean => evaluatePurge(state, query, now()) === "deleted";
     let next = cursor;
     for (let pages = 0; pages < PURGE_PAGES_MAX; pages++) {
       // Wait for a turn in the lane. Otherwise several purges would each read a page in every turn of the event loop.
@@ -196,8 +195,7 @@ export class Evictor {
     if (heavy.length === 0) return;
     const { signal } = this.#stopping;
     const readOldest = await registry.openEvictable(new Set(heavy.map((it) => it.network)), now(), signal);
-    const isUnprotected = (state: TokenCluster | Tombstone): boolean =>
-      computeFootprint(state).protectedUntil <= now();
+    const isUnprotected = (state: TokenRecord): boolean => computeFootprint(state).protectedUntil <= now();
 
     while (heavy.length > 0 && (shortages.total > 0 || shortages.protected > 0) && !signal.aborted) {
       await ownLane.nextTurn();
@@ -230,10 +228,10 @@ export class Evictor {
    */
   async #delete(
     page: StatePage,
-    chosen: readonly (TokenCluster | Tombstone)[],
+    chosen: readonly TokenRecord[],
     isStillChosen: (stored: TokenCluster) => boolean,
     keptMs: number,
-  ): Promise<readonly (TokenCluster | Tombstone)[]> {
+  ): Promise<readonly TokenRecord[]> {
     const { registry, now } = this.#options;
     const forgotten = await page.forget(chosen.filter((state): state is Tombstone => !isCluster(state)));
     const updates = chosen.filter(isCluster).map((seen) =>
@@ -249,15 +247,5 @@ export class Evictor {
 
 /** An evicted token counts as expired, so that a signed token's cluster can create it again with its next report. */
 function toEvictionTombstone(cluster: TokenCluster, now: number, keptMs: number): Tombstone {
-  const { token, createdBy, createdFrom, idempotencyHash } = cluster;
-  return {
-    token,
-    reason: "expired",
-    isEvicted: true,
-    at: now,
-    forgetAt: now + keptMs,
-    createdFrom,
-    ...(createdBy && { createdBy }),
-    ...(idempotencyHash && { idempotencyHash }),
-  };
+  return { ...toTombstone(cluster, "expired", now, keptMs), isEvicted: true };
 }

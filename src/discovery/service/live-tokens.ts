@@ -8,7 +8,7 @@ import { ownLane } from "#lib/limits/scheduler.ts";
 import type { ChangeListener, SyncListeners } from "../registry/change-listeners.ts";
 import type { RegistryVersion } from "../registry/journal.ts";
 import type { ClusterPage, Freshness, Registry } from "../registry/registry.ts";
-import type { StoreStats } from "../registry/store.ts";
+import type { OnDamaged, StoreStats } from "../registry/store.ts";
 import { getClusterState, type Token, type TokenCluster, type Tombstone } from "../rules/cluster.ts";
 import { applyExpiry, isCluster, isExpired } from "../rules/cluster-rules.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
@@ -33,15 +33,16 @@ const READ_BYTES_MAX = 16 * 1024 * 1024;
 const KEPT_BYTES_MAX = 8 * 1024;
 
 export class LiveTokens {
-  protected readonly registry: Registry;
-  protected readonly rules: Rules;
-  protected readonly clock: ExpiryClock;
-  protected readonly closing = new AbortController();
+  readonly #registry: Registry;
+  readonly #rules: Rules;
+  readonly #clock: ExpiryClock;
+  readonly #stopping: AbortSignal;
 
-  constructor(registry: Registry, rules: Rules, clock: ExpiryClock) {
-    this.registry = registry;
-    this.rules = rules;
-    this.clock = clock;
+  constructor(registry: Registry, rules: Rules, clock: ExpiryClock, stopping: AbortSignal) {
+    this.#registry = registry;
+    this.#rules = rules;
+    this.#clock = clock;
+    this.#stopping = stopping;
   }
 
   /**
@@ -49,22 +50,22 @@ export class LiveTokens {
    * client as the index for a long poll.
    */
   get index(): number {
-    return this.registry.index;
+    return this.#registry.index;
   }
 
   /** The index for responses that have not read a token. Every future event of every token has a higher index. */
   get baseIndex(): number {
-    return this.registry.baseIndex;
+    return this.#registry.baseIndex;
   }
 
   /** Returns the time against which expiry is checked, in milliseconds since 1970. */
   now(): number {
-    return this.clock.read().earliest;
+    return this.#clock.read().earliest;
   }
 
   async find(token: Token, freshness: Freshness = "current"): Promise<TokenLookup> {
-    const { state: stored, index } = await this.registry.read(token, freshness);
-    const state = applyExpiry(this.rules, stored, this.now());
+    const { state: stored, index } = await this.#registry.read(token, freshness);
+    const state = applyExpiry(this.#rules, stored, this.now());
     if (state === undefined) return { type: "unknown", index };
     return isCluster(state)
       ? { type: "live", cluster: state, index }
@@ -90,7 +91,7 @@ export class LiveTokens {
   async findByLabel(label: string): Promise<TokenCluster | undefined> {
     const lower = label.toLowerCase();
     const token = isHashedLabel(lower)
-      ? await this.registry.findTokenByLabel(lower)
+      ? await this.#registry.findTokenByLabel(lower)
       : plainLabelToToken(lower);
     const cluster = await this.findLive(token, "dns");
     return cluster !== undefined && getDnsLabel(cluster) === lower ? cluster : undefined;
@@ -101,33 +102,34 @@ export class LiveTokens {
    * @param domain Lower case, without a trailing dot.
    */
   async findByDomain(domain: string): Promise<TokenCluster | undefined> {
-    return this.findLive(await this.registry.findDomainOwner(domain), "dns");
+    return this.findLive(await this.#registry.findDomainOwner(domain), "dns");
   }
 
   /** Returns whether a cluster owns a subdomain of `domain`. Such a cluster never expires. */
   hasDomainBelow(domain: string): Promise<boolean> {
-    return this.registry.hasDomainBelow(domain);
+    return this.#registry.hasDomainBelow(domain);
   }
 
   /** See `Registry.readVersion`. */
-  readVersion(): Promise<RegistryVersion> {
-    return this.registry.readVersion();
+  readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
+    return this.#registry.readVersion(onDamaged);
   }
 
   /** Searches a bounded part of the registry. No filter has an index, because every index would slow down `/new`. */
   async list(query: TokenQuery): Promise<ClusterPage> {
-    const { earliest, latest } = this.clock.read();
+    const { earliest, latest } = this.#clock.read();
     const clusters: TokenCluster[] = [];
     let next = query.cursor;
     let bytes = 0;
     for (let reads = 0; reads < READS_MAX && bytes < READ_BYTES_MAX; reads++) {
       // A search may outlast the service, and must then report a shutdown instead of a closed store.
-      this.checkNotClosing();
-      const page = await this.registry.readPage({ ...query, cursor: next });
+      checkNotStopping(this.#stopping);
+      const page = await this.#registry.readPage({ ...query, cursor: next });
       for (const cluster of page.clusters) {
         bytes += estimateBytes(cluster);
         if (!isExpired(cluster, earliest) && matchesQuery(cluster, query, latest)) clusters.push(cluster);
-        if (clusters.length === query.limit) return { clusters, next: this.registry.getCursorAfter(cluster) };
+        if (clusters.length === query.limit)
+          return { clusters, next: this.#registry.getCursorAfter(cluster) };
       }
       next = page.next;
       if (next === undefined) break;
@@ -142,7 +144,7 @@ export class LiveTokens {
    * @returns a function that unsubscribes.
    */
   onChange(listener: ChangeListener, sync?: SyncListeners): () => void {
-    return this.registry.listeners.add(listener, sync);
+    return this.#registry.listeners.add(listener, sync);
   }
 
   /**
@@ -150,37 +152,39 @@ export class LiveTokens {
    * @throws EnvironmentError if it cannot return current data, so that traffic should go to another front end.
    */
   checkReady(): void {
-    this.checkNotClosing();
-    this.registry.checkReady();
+    checkNotStopping(this.#stopping);
+    this.#registry.checkReady();
   }
 
   /** Returns the registry's counts, which include expired tokens until they are swept. */
   stats(): Promise<StoreStats> {
-    return this.registry.stats();
+    return this.#registry.stats();
   }
 
   /** Finds a live cluster, using the cache. The result may lack the latest changes of other front ends. */
-  protected async findLive(
+  async findLive(
     token: Token | undefined,
     freshness: Freshness = "watched",
   ): Promise<TokenCluster | undefined> {
     const found = token === undefined ? undefined : await this.find(token, freshness);
     return found?.type === "live" ? found.cluster : undefined;
   }
+}
 
-  protected checkNotClosing(): void {
-    if (this.closing.signal.aborted)
-      throw new EnvironmentError("stopping", "the service is stopping", { advice: "try again in a moment" });
-  }
+/** @throws EnvironmentError stopping. */
+export function checkNotStopping({ aborted }: AbortSignal): void {
+  if (aborted)
+    throw new EnvironmentError("stopping", "the service is stopping", { advice: "try again in a moment" });
 }
 
 function matchesQuery(cluster: TokenCluster, query: TokenQuery, now: number): boolean {
   const { label, createdBy, domain, state, hash, refused, olderThanMs, newerThanMs } = query;
   const ageMs = now - cluster.createdAt;
   return (
-    (label === undefined || label === cluster.label) &&
+    (label === undefined || label === cluster.settings.label) &&
     (createdBy === undefined || createdBy === cluster.createdBy) &&
-    (domain === undefined || (cluster.domain !== undefined && normalizeDomain(domain) === cluster.domain)) &&
+    (domain === undefined ||
+      (cluster.settings.domain !== undefined && normalizeDomain(domain) === cluster.settings.domain)) &&
     (state === undefined || state === getClusterState(cluster)) &&
     (olderThanMs === undefined || ageMs >= olderThanMs) &&
     (newerThanMs === undefined || ageMs < newerThanMs) &&

@@ -4,7 +4,13 @@
 import type { Logger } from "pino";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
-import type { MemberId, Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
+import {
+  getExpiry,
+  type MemberId,
+  type Token,
+  type TokenCluster,
+  type TokenMember,
+} from "../rules/cluster.ts";
 import { findPollResult } from "../rules/poll-result.ts";
 import type { LiveTokens } from "./live-tokens.ts";
 import { TokenWaiters } from "./token-waiters.ts";
@@ -66,7 +72,7 @@ export class LongPolls {
     const answer = findOutcome(found.cluster, pinned, index);
     if (answer !== undefined) return answer;
     if (this.#isClosed || request.signal.aborted) return { type: "quiet" };
-    return this.#open(pinned, index, found.cluster.expiresAt);
+    return this.#open(pinned, index, getExpiry(found.cluster));
   }
 
   /** Ends all polls with the outcome `quiet`. Later polls end at once. */
@@ -124,6 +130,7 @@ function findOutcome(
   { id, waitIndex }: WaitRequest,
   index: number,
 ): WaitOutcome | undefined {
+  if (cluster.kind !== "open") return { type: "gone" };
   const answer = findPollResult(cluster, id, waitIndex);
   if (answer.type === "none") return undefined;
   return answer.type === "stale" ? answer : { ...answer, index };

@@ -8,6 +8,7 @@ import { type MetricSample, Metrics } from "#lib/metrics.ts";
 import { registerProcessMetrics } from "#lib/process-metrics.ts";
 import type { MemoryPlan } from "../config/memory-plan.ts";
 import type { MemberRole } from "../rules/cluster.ts";
+import type { LiveTokens } from "./live-tokens.ts";
 import type { Discovery } from "./service.ts";
 
 export type EndpointLabel = "new" | "token" | "health";
@@ -64,7 +65,7 @@ export class ServiceMetrics {
     this.#metrics.computedGauge(
       "quorate_registry_index",
       "Index of the last durable event",
-      () => discovery.index,
+      () => discovery.tokens.index,
     );
     this.#collectSize(discovery);
     this.#metrics.computedGauge(
@@ -175,9 +176,9 @@ export class ServiceMetrics {
 
   #collectSize(discovery: Discovery): void {
     // Both gauges of a scrape share one reading, so that they agree.
-    let reading: ReturnType<Discovery["stats"]> | undefined;
-    const read: Discovery["stats"] = () => {
-      reading ??= discovery.stats().finally(() => {
+    let reading: ReturnType<LiveTokens["stats"]> | undefined;
+    const read: LiveTokens["stats"] = () => {
+      reading ??= discovery.tokens.stats().finally(() => {
         reading = undefined;
       });
       return reading;

@@ -21,6 +21,7 @@ import {
   isStranger,
 } from "../rules/footprint.ts";
 import { RetryLaterError, rejectRequest } from "../rules/rejection.ts";
+import { getSignedMessages } from "../rules/signed/stored-messages.ts";
 
 const MIB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
@@ -238,7 +239,8 @@ export class StorageLimit {
       const { network, growth } = computeGrowth(before, after);
       // Anybody with an open token's URL can add to it, so only its creation and signed messages count as keyed.
       const isKeyed =
-        after.createdBy !== undefined && (before === undefined || before.signed !== after.signed);
+        after.createdBy !== undefined &&
+        (before === undefined || getSignedMessages(before) !== getSignedMessages(after));
       const grows = sumBytes(growth) > 0 || growth.permanentTokens > 0;
       this.checkSize(before, after, isEssential);
       if (grows) this.#checkGrowth(from, network, growth, isKeyed);

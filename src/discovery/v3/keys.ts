@@ -10,7 +10,7 @@ import { type ResponseHeader, ResponseHeaderSchema } from "#etcd-api/proto/gen/r
 import { decodeKeyRange, type KeyRange } from "#etcd-api/proto/key-range.ts";
 import { decodeLatin1, encodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode, utf8Encode } from "#lib/bytes/utf8.ts";
-import { isDnsToken, isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
+import { isMemberId, type MemberId, type Token, type TokenCluster } from "../rules/cluster.ts";
 import { getIdForProtocol } from "../rules/member-id.ts";
 import { v3NameToToken } from "../rules/v3-name.ts";
 
@@ -98,7 +98,7 @@ export function listPairs(cluster: TokenCluster, range: TokenRange, since = 0): 
 const pairsByCluster = new WeakMap<TokenCluster, readonly V3Pair[]>();
 
 function buildAllPairs(cluster: TokenCluster, { token, prefix }: TokenRange): readonly V3Pair[] {
-  if (isDnsToken(cluster)) return [];
+  if (cluster.kind === "dns") return [];
   const size: V3Pair = {
     key: prefix + SIZE,
     value: String(cluster.size),

@@ -15,11 +15,11 @@ import { decodeLatin1 } from "#lib/bytes/latin1.ts";
 import { utf8Decode } from "#lib/bytes/utf8.ts";
 import type { Slot } from "#lib/limits/fair-slots.ts";
 import { parseAuthorizationKey } from "../access/access.ts";
-import { isDnsToken, type MemberId, type Token } from "../rules/cluster.ts";
-import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import { checkNotDnsToken } from "../rules/dns-token.ts";
+import type { MemberId, Token, TokenCluster } from "../rules/cluster.ts";
+import { rejectMissingToken, requireOpen } from "../rules/cluster-rules.ts";
 import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, rejectRequest } from "../rules/rejection.ts";
+import { getWantedSize } from "../rules/signed/current-members.ts";
 import { checkNotSigned, isSignedToken } from "../rules/signed/signed-only.ts";
 import { tokenToV3Name } from "../rules/v3-name.ts";
 import type { TokenLookup } from "../service/live-tokens.ts";
@@ -37,7 +37,7 @@ import {
 import { buildRangeResponse } from "./range.ts";
 import { NOT_WRITABLE, OUTSIDE_TOKEN, toDiscoveryRpcError } from "./rpc-errors.ts";
 
-type PutResult = Pick<StoredRegistration, "cluster" | "created" | "index">;
+type PutResult = Pick<StoredRegistration, "created" | "index"> & { readonly cluster: TokenCluster };
 
 /** The integer syntax that Go accepts. */
 const SIZE = /^[+-]?\d+$/;
@@ -63,10 +63,10 @@ export class RegistryKv {
     try {
       const found = await this.#find(range, slot);
       const isForSize = range.isSingle && parseV3KeyName(request.key)?.type === "size";
-      const hasKeys = found.type === "live" && !isDnsToken(found.cluster);
+      const hasKeys = found.type === "live" && found.cluster.kind !== "dns";
       if (!hasKeys && isForSize && this.#missing.isFirst(call.remoteAddress)) {
         if (found.type !== "live") rejectMissing(range.token, found);
-        checkNotDnsToken(found.cluster, this.#services.dns);
+        requireOpen(found.cluster, this.#services.dns);
       }
       const pairs = hasKeys ? listPairs(found.cluster, range) : [];
       return buildRangeResponse(pairs, request, buildV3Header(found.index));
@@ -77,12 +77,12 @@ export class RegistryKv {
 
   async #find({ token, isSingle }: TokenRange, slot: Slot): Promise<TokenLookup> {
     const { discovery } = this.#services;
-    if (isSignedToken(token)) return { type: "unknown", index: discovery.baseIndex };
-    if (isSingle) return discovery.find(token);
+    if (isSignedToken(token)) return { type: "unknown", index: discovery.tokens.baseIndex };
+    if (isSingle) return discovery.tokens.find(token);
     // The first read brings this front end up to date. Its result is dropped, because thousands of waiting calls could
     // each keep their own copy of a large cluster.
-    await discovery.find(token).then(() => slot.nextTurn());
-    return discovery.find(token, "watched");
+    await discovery.tokens.find(token).then(() => slot.nextTurn());
+    return discovery.tokens.find(token, "watched");
   }
 
   async put(request: PutRequest, call: ServerCall): Promise<PutResponse> {
@@ -124,8 +124,8 @@ export class RegistryKv {
       );
     }
     if (isMintedToken(token)) {
-      const found = await discovery.find(token);
-      if (found.type === "live" && found.cluster.size === size) return { ...found, created: false };
+      const found = await discovery.tokens.find(token);
+      if (found.type === "live" && getWantedSize(found.cluster) === size) return { ...found, created: false };
       throw new RpcError(
         Code.permissionDenied,
         "the size of a token that is all hex digits cannot be set, because only /new creates such tokens; choose another " +
@@ -143,12 +143,12 @@ export class RegistryKv {
     rateLimit.admit(from, access.isStrongCreator(key));
     const caller = access.authenticateCreator({ from, key }, "pass it to etcdctl as --user NAME:KEY");
     // The token gets no owner key, because etcdctl has no way to display one.
-    return discovery.createCustom(token, size, { caller });
+    return discovery.createCustom(token, { size, caller });
   }
 
   async #putMember(token: Token, id: MemberId, value: string, call: ServerCall): Promise<PutResult> {
     const { discovery, clients, metrics } = this.#services;
-    const found = isMintedToken(token) ? undefined : await discovery.find(token);
+    const found = isMintedToken(token) ? undefined : await discovery.tokens.find(token);
     if (found?.type === "unknown") rejectMissing(token, found);
     const from = clients.getCallAddress(call);
     const registration = await discovery.register({

@@ -63,7 +63,7 @@ export function createV3Methods(services: ProtocolServices): Methods {
       if (services.access.newKeys === undefined || !isKey(password)) throw RPC_ERRORS.authNotEnabled;
       // Return the key as the auth token, which the client sends with each call. Checking it there needs no session,
       // and is subject to the rate limit.
-      return { header: buildV3Header(services.discovery.baseIndex), token: password };
+      return { header: buildV3Header(services.discovery.tokens.baseIndex), token: password };
     }),
     serveUnary(services, Health.method.check, ({ service }) => {
       if (service !== "") throw UNKNOWN_SERVICE;

@@ -47,10 +47,10 @@ const REJECT_DELAY_MS = 2000;
 export type Watches = TokenWaiters<Pick<OpenWatch, "token" | "notify" | "reread" | "fail">>;
 
 /** Returns the set of watches that all streams share, and subscribes it to the registry's changes. */
-export function trackWatches(discovery: Pick<Discovery, "onChange">, logger: Logger): Watches {
+export function trackWatches(discovery: Pick<Discovery, "tokens">, logger: Logger): Watches {
   // After this error, an evicted client reconnects and resumes from its last event.
   const watches: Watches = new TokenWaiters((watch) => watch.fail(RPC_ERRORS.stopped), logger);
-  discovery.onChange(
+  discovery.tokens.onChange(
     (change, index) => {
       for (const watch of watches.getByToken(change.token)) watch.notify(change, index);
     },
@@ -149,7 +149,10 @@ export class TokenWatchStream {
   getRevision(watchId = NO_ID): number {
     const watch = this.#watches.get(watchId);
     const indexes = (watch === undefined ? [...this.#watches.values()] : [watch]).map(({ index }) => index);
-    return Math.max(this.#services.discovery.baseIndex, indexes.length === 0 ? 0 : Math.min(...indexes));
+    return Math.max(
+      this.#services.discovery.tokens.baseIndex,
+      indexes.length === 0 ? 0 : Math.min(...indexes),
+    );
   }
 
   #onRequest({ requestUnion: request }: WatchRequest): void {
@@ -192,7 +195,7 @@ export class TokenWatchStream {
     if (!slot.tryTake()) await slot.nextTurn();
     let found: TokenLookup;
     try {
-      found = await discovery.find(range.token);
+      found = await discovery.tokens.find(range.token);
     } finally {
       slot.release();
     }
@@ -241,7 +244,7 @@ export class TokenWatchStream {
 
   catchUp(watch: OpenWatch): void {
     const reread = async (): Promise<void> => {
-      const found = await this.#services.discovery.find(watch.token);
+      const found = await this.#services.discovery.tokens.find(watch.token);
       if (this.#watches.get(watch.id) === watch) watch.resume(found);
     };
     reread().catch((error: unknown) => this.fail(error));

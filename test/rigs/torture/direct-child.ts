@@ -1,6 +1,8 @@
 /** The service without HTTP, as a helper program. */
+
 import { flushCompileCache } from "node:module";
 import type { MemberId, Token } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { serveCalls } from "#test/support/lab/rig/helper.ts";
@@ -38,9 +40,9 @@ serveCalls<DirectService>({
     }
   },
   async list(token) {
-    const found = await discovery.find(token as Token);
+    const found = await discovery.tokens.find(token as Token);
     if (found.type !== "live") return undefined;
-    const { size, members } = found.cluster;
+    const { size, members } = requireOpen(found.cluster);
     return {
       size,
       index: found.index,

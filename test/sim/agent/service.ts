@@ -1,10 +1,11 @@
 /** The discovery service: its real rules, behind a front end that may lie. */
+
 import type { SignedTokenCalls } from "#agent/token/token-reader.ts";
 import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
-import { acceptMessage, isReportDue, isSignedCluster } from "#discovery/rules/signed/accept-message.ts";
+import { acceptMessage, isReportDue } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth } from "#discovery/rules/signed/current-members.ts";
-import { getStoredReport, readAnyMessage } from "#discovery/rules/signed/stored-messages.ts";
+import { getStoredReport } from "#discovery/rules/signed/stored-messages.ts";
 import { SignedToken } from "#discovery-api/client/signed/signed-token.ts";
 import type { Verified, VerifiedState } from "#discovery-api/client/signed/verify-state.ts";
 import {
@@ -16,6 +17,7 @@ import {
   type SignedMessage,
   type SignedState,
 } from "#discovery-api/signed/messages.ts";
+import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
@@ -89,12 +91,12 @@ export class Service {
   }
 
   get report(): Report | undefined {
-    return isSignedCluster(this.state) ? getStoredReport(this.state) : undefined;
+    return this.state?.kind === "signed" ? getStoredReport(this.state) : undefined;
   }
 
   /** The health that the token's page shows. */
   get verdict(): ReportedVerdict | undefined {
-    return isSignedCluster(this.state) ? assessTokenHealth(this.state, this.#world.date) : undefined;
+    return this.state?.kind === "signed" ? assessTokenHealth(this.state, this.#world.date) : undefined;
   }
 
   /** Loses the registry, or goes back to an earlier one. */
@@ -197,7 +199,7 @@ export class Service {
     if (envelope !== undefined) {
       const { report, state } = this;
       const from = "10.0.0.1";
-      const message = readAnyMessage(envelope);
+      const message = parseMessage(envelope.message);
       const moment = { now, systemNow: now, nextIndex: 10 * ++this.#count };
       this.state = acceptMessage(
         RULES,
@@ -212,7 +214,7 @@ export class Service {
         checkAcceptedReport(this.#world, report, message);
       }
     }
-    if (!isSignedCluster(this.state)) throw new RefusedError("token_unknown", "the token is unknown");
+    if (this.state?.kind !== "signed") throw new RefusedError("token_unknown", "the token is unknown");
     const { descriptor, registrations, report, announcements } = this.state.signed;
     return { descriptor, registrations, report, announcements, reportDue: isReportDue(this.state, now) };
   }
@@ -237,7 +239,7 @@ export class Service {
   }
 
   #open<P extends Purpose>(envelope: Envelope): Verified<MessageByPurpose<P>> {
-    const message = this.#opened.get(envelope.signature) ?? { ...readAnyMessage(envelope), envelope };
+    const message = this.#opened.get(envelope.signature) ?? { ...parseMessage(envelope.message), envelope };
     this.#opened.set(envelope.signature, message);
     return message as Verified<MessageByPurpose<P>>;
   }

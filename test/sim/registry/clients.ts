@@ -1,10 +1,12 @@
 /** Members that behave like etcd's discovery client, and operators. Every request goes to any front end. */
+
 import {
   listRegisteredVoters,
   type MemberId,
   type Token,
   type TokenMember,
 } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
 import { check } from "./ledger.ts";
@@ -33,7 +35,9 @@ export class Clients {
     const members = Array.from({ length: size + world.random.below(3) }, async (_, n) => {
       await world.time.sleep(world.random.below(spreadMs));
       const seen = joinNames(await this.#join(token, n + 1));
-      const stored = joinNames(listRegisteredVoters(world.ledger.clusters.get(token) ?? cluster));
+      const stored = joinNames(
+        listRegisteredVoters(world.ledger.clusters.get(token) ?? requireOpen(cluster)),
+      );
       check(seen === stored, "same-list", `m${n + 1} starts with ${seen}, but the cluster is ${stored}`);
       if (seen.split(",").includes(`m${n + 1}`)) await this.#registerWiped(token, n + 1);
     });
@@ -46,7 +50,7 @@ export class Clients {
     const world = this.#world;
     while (world.isFaulty) {
       const owner = await world.request("claim", ({ discovery }) =>
-        discovery.create({ size: 1, domain: DOMAIN }),
+        discovery.create({ size: 1, settings: { domain: DOMAIN } }),
       );
       if (owner === "domain_taken") world.states.add("domains refused");
       await world.time.sleep(world.random.below(1500));
@@ -59,9 +63,9 @@ export class Clients {
   /** Creates, fills, deletes and forgets one custom token again and again. */
   async reuseCustomToken(): Promise<void> {
     const world = this.#world;
-    const tombstone = { token: CUSTOM, reason: "deleted", at: 0, forgetAt: 0 } as const;
+    const tombstone = { kind: "tombstone", token: CUSTOM, reason: "deleted", at: 0, forgetAt: 0 } as const;
     while (world.isFaulty) {
-      await world.request("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, 2));
+      await world.request("create custom", ({ discovery }) => discovery.createCustom(CUSTOM, { size: 2 }));
       await this.#register(CUSTOM, world.random.between(1, 3));
       await this.#read(CUSTOM);
       await world.request("delete and forget", async ({ registry }) => {
@@ -96,7 +100,7 @@ export class Clients {
       const found = await this.#read(token);
       if (typeof found === "string") continue;
       check(found.type === "live", "acked-is-durable", `${token} is ${found.type}`);
-      const { members, size } = found.cluster;
+      const { members, size } = requireOpen(found.cluster);
       isRegistered = members.length >= size || members.some(({ id }) => id === String(n));
       const list = isRegistered ? await this.#awaitOthers(token, [...members], size, found.index) : undefined;
       if (list !== undefined) return list;
@@ -175,7 +179,7 @@ export class Clients {
     const { ledger } = this.#world;
     return this.#world.request(`read ${token}`, async ({ discovery, machine }) => {
       const floor = ledger.getReportedIndex(token);
-      const found = await discovery.find(token);
+      const found = await discovery.tokens.find(token);
       ledger.onRead(token, found, floor, machine.failedCalls > 0);
       return found;
     });

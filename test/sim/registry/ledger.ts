@@ -1,7 +1,8 @@
 /** Checks every commit in the simulated etcd, and every response, against what clients have been told before. */
 
-import { getRecordCluster, parseRecord } from "#discovery/registry/etcd/token-record.ts";
-import { isSealed, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
+import { isSealed, type OpenCluster, type Token } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import type { TokenLookup } from "#discovery/service/live-tokens.ts";
 import type { StoredRegistration } from "#discovery/service/service.ts";
 import type { KeyEvent } from "#etcd-api/client/keyspace.ts";
@@ -13,7 +14,7 @@ export function check(holds: boolean, checker: string, message: string): asserts
 }
 
 export class Ledger {
-  readonly clusters: Map<Token, TokenCluster | undefined> = new Map();
+  readonly clusters: Map<Token, OpenCluster | undefined> = new Map();
   /** The highest index of each token in any response. */
   readonly #reported = new Map<Token, number>();
   /** The index of the member that each request has added. Every request comes from its own address. */
@@ -29,7 +30,8 @@ export class Ledger {
     if (!key.startsWith(LAYOUT.tokens.key)) return;
     const token = LAYOUT.parseToken({ key, value });
     const old = this.clusters.get(token);
-    const after = getRecordCluster(parseRecord(token, value));
+    const stored = getEntryCluster(parseEntry(token, value));
+    const after = stored && requireOpen(stored);
     this.clusters.set(token, after);
     if (after === undefined) return;
     const known = old?.createdIndex === after.createdIndex ? listEventIndexes(old) : [];
@@ -69,16 +71,17 @@ export class Ledger {
       );
       this.#added.set(from, createdIndex);
     }
+    const { domain } = after.settings;
     check(
-      after.domain === undefined || this.listOwners(after.domain).length === 1,
+      domain === undefined || this.listOwners(domain).length === 1,
       "one-owner",
-      `${after.domain} has two owners`,
+      `${domain} has two owners`,
     );
   }
 
   listOwners(domain: string): Token[] {
     return [...this.clusters.values()].flatMap((cluster) =>
-      cluster?.domain === domain ? [cluster.token] : [],
+      cluster?.settings.domain === domain ? [cluster.token] : [],
     );
   }
 
@@ -124,7 +127,7 @@ export class Ledger {
   }
 }
 
-function listEventIndexes({ createdIndex, members, removed }: TokenCluster): number[] {
+function listEventIndexes({ createdIndex, members, removed }: OpenCluster): number[] {
   return [
     createdIndex,
     ...members.map((member) => member.createdIndex),

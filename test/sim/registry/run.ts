@@ -46,7 +46,7 @@ export async function runRegistrySeed(seed: number, keptLines = 0): Promise<SimR
 }
 
 async function checkAgreement({ frontEnds, ledger, faults }: RegistryWorld): Promise<void> {
-  const serials = frontEnds.map(({ discovery }) => discovery.index);
+  const serials = frontEnds.map(({ discovery }) => discovery.tokens.index);
   check(new Set(serials).size === 1, "same-serial", `the serials are ${serials.join()}`);
   // Only a front end that died during /new can leave a domain with a token that no client knows.
   check(
@@ -55,9 +55,9 @@ async function checkAgreement({ frontEnds, ledger, faults }: RegistryWorld): Pro
     `a failed /new still holds ${DOMAIN}`,
   );
   for (const { discovery } of frontEnds) {
-    discovery.checkReady();
+    discovery.tokens.checkReady();
     const lookups = [...ledger.clusters].map(async ([token, stored]) => {
-      const cached = await discovery.findByLabel(getTokenLabel(token));
+      const cached = await discovery.tokens.findByLabel(getTokenLabel(token));
       check(
         JSON.stringify(cached) === JSON.stringify(stored),
         "caches-current",

@@ -84,7 +84,7 @@ test("members that register one after another form a cluster, despite long poll 
   for (let n = 1; n <= 3; n++) {
     joined.push(discover(member(url, n)));
     // Meanwhile, the long polls time out and are repeated many times.
-    await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(n);
+    await expect.poll(async () => (await harness.discovery.tokens.stats()).members, { interval: 5 }).toBe(n);
   }
   expect(summarize(await Promise.all(joined))).toMatchObject({ members: 3, exits: [] });
   expect(await discover(member(url, 4))).toMatchObject({ type: "proxy" });
@@ -131,7 +131,7 @@ test("etcd exits with a useful message for an unknown token, or a duplicate name
     `100: Key not found (no such token: it was never created here, or expired long ago; get a new one: curl "${harness.url}/new?size=3") [${selectByStore({ sqlite: 2, etcd: 1 })}]`,
   );
   const first = discover(member(url, 1));
-  await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);
+  await expect.poll(async () => (await harness.discovery.tokens.stats()).members, { interval: 5 }).toBe(1);
   expect(await exit(member(url, 2, { name: "m1" }))).toMatch(/^209: Invalid field \(.*m1.*\) \[3\]$/);
   expect(await exit(member(url, 2, { peerUrls: ["http://10.0.0.1:2380", "http://10.0.0.9:2380"] }))).toMatch(
     /^209: Invalid field \(.*10\.0\.0\.1:2380.*\) \[3\]$/,
@@ -147,7 +147,7 @@ test("if a member is deleted before the token is complete, the others reread it 
   const url = await newToken(harness, 3);
   const { pathname } = new URL(url);
   const doomed = discover(member(url, 1, { backoffMs: 1 }));
-  await expect.poll(async () => (await harness.discovery.stats()).members, { interval: 5 }).toBe(1);
+  await expect.poll(async () => (await harness.discovery.tokens.stats()).members, { interval: 5 }).toBe(1);
   const second = discover(member(url, 2, { backoffMs: 1 }));
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(2);
   const id = computeEtcdMemberId(["http://10.0.0.1:2380"], url);

@@ -51,7 +51,12 @@ test.each([
       nameServerAddresses: [],
     };
     const fill = async (): Promise<{ taken: number; charged: number }> => {
-      const responder = new Responder({ ...zones, clientPort: 2379, discovery, cacheBytes: CACHE_BYTES });
+      const responder = new Responder({
+        ...zones,
+        clientPort: 2379,
+        tokens: discovery,
+        cacheBytes: CACHE_BYTES,
+      });
       for (const domain of domains)
         for (const type of types)
           await responder.respond(buildDnsQuery({ name: prefix + domain, type }), "tcp");

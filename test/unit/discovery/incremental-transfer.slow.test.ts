@@ -1,4 +1,6 @@
 /** IXFR over a real registry: a secondary ends up with exactly what a full transfer would give. It runs with both stores. */
+
+import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -11,7 +13,7 @@ import { SERIAL_CYCLE } from "#discovery/registry/journal.ts";
 import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { openSqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { editMemberList } from "#discovery/rules/dns-token.ts";
+import { editMemberList, requireEditable } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
@@ -68,8 +70,8 @@ async function start(folder = createTemporaryFolder(), settings: Settings = {}) 
   const primary = createPrimary(discovery, clientPort);
   /** Waits until this front end has heard of every change, as a secondary waits for its NOTIFY. */
   const catchUp = async (): Promise<void> => {
-    const { index } = await discovery.readVersion();
-    await vi.waitUntil(() => discovery.index >= index, { interval: 2, timeout: 45_000 });
+    const { index } = await discovery.tokens.readVersion(assert.ifError);
+    await vi.waitUntil(() => discovery.tokens.index >= index, { interval: 2, timeout: 45_000 });
   };
   /** Refreshes a secondary, checks the result, and returns the type of the transfer. */
   const serve = async (secondary: StrictSecondary): Promise<string> => {
@@ -136,19 +138,20 @@ class RandomClients {
       this.#tokens.push((await discovery.create({ size: n, ...more })).token);
     const v3Id = computeDiscoveryMemberId([getNodeUrl(n)], token);
     const requests: (() => Promise<unknown>)[] = [
-      () => create({ srvName: random.pick(["", "blue"]), clientPort: n === 1 ? 4001 : undefined }),
-      () => create({ domain }),
+      () =>
+        create({ settings: { srvName: random.pick(["", "blue"]), clientPort: n === 1 ? 4001 : undefined } }),
+      () => create({ settings: { domain } }),
       () => create({ size: 1, members: listMembers(1) }),
       () => this.#editDnsToken(discovery, domain, `10.0.0.${n}`),
       () => this.#editDnsToken(discovery, domain, n === 1 ? "host.test" : `[fd00::${n}]`),
       () => this.#editDnsToken(discovery, domain, undefined),
-      () => discovery.createCustom(random.pick(this.#tokens.slice(0, 3)), n),
+      () => discovery.createCustom(random.pick(this.#tokens.slice(0, 3)), { size: n }),
       () => discovery.register(request(n, { token })),
       () => discovery.register(request(n, { token, value: `M${n}=https://under_score${n}:2380` })),
       () => discovery.register(request(n, { token, protocol: "v3", id: v3Id, discoveryUrls: [] })),
       () => discovery.deleteMember(token, getNodeId(n)),
       () => discovery.deleteToken(token),
-      async () => discovery.deleteToken((await discovery.findByDomain(domain))?.token ?? token),
+      async () => discovery.deleteToken((await discovery.tokens.findByDomain(domain))?.token ?? token),
       () => discovery.extend(token, HOUR_MS),
       () => send(discovery, key, descriptor(now, { size: 2, ...(n === 1 && { domain }) })),
       () => send(discovery, key, registration(now, n)),
@@ -175,8 +178,12 @@ class RandomClients {
       name: random.pick(["m1", "m2", "M3"]),
       peerUrl: host && `http://${host}:${random.pick([2380, 7001])}`,
     };
-    const wanted = { size: 2, members: listMembers(1, 2), ...(random.chance(500) && { domain }) };
-    if (this.#dnsToken === undefined || (await discovery.find(this.#dnsToken)).type !== "live") {
+    const wanted = {
+      size: 2,
+      members: listMembers(1, 2),
+      ...(random.chance(500) && { settings: { domain } }),
+    };
+    if (this.#dnsToken === undefined || (await discovery.tokens.find(this.#dnsToken)).type !== "live") {
       this.#dnsToken = (await discovery.create(wanted)).token;
       this.#tokens.push(this.#dnsToken);
     }
@@ -224,8 +231,8 @@ test("a change of the records raises the serial, even if it is no event", async 
   const secondary = new StrictSecondary();
   await serve(secondary);
   const edit = { name: "m1", peerUrl: "http://10.0.0.1:7001" };
-  await registry.update(created.token, (_state, nextIndex) => {
-    const { cluster } = editMemberList(rules(), created, edit, { now: Date.now(), nextIndex });
+  await registry.update(created.token, () => {
+    const { cluster } = editMemberList(rules(), requireEditable(created), edit);
     return { result: undefined, states: [cluster], events: 0 };
   });
   expect(await serve(secondary)).toBe("ixfr");
@@ -250,8 +257,8 @@ test.for(["axfr", "ixfr"])("the changes during an %s are left to the next transf
   const tokens = await createTokens(discovery, 600);
   // The domain hides the custom token, until both are replaced during the transfer.
   const custom = "discovery/a" as Token;
-  await discovery.createCustom(custom, 1);
-  const owner = await discovery.create({ size: 2, domain: "a.example.com" });
+  await discovery.createCustom(custom, { size: 1 });
+  const owner = await discovery.create({ size: 2, settings: { domain: "a.example.com" } });
   const reference = new StrictSecondary();
   await serve(reference);
   const change = vi.fn<() => Promise<void>>().mockImplementationOnce(async () => {
@@ -261,7 +268,7 @@ test.for(["axfr", "ixfr"])("the changes during an %s are left to the next transf
       ),
     );
     await Promise.all([discovery.deleteToken(owner.token), discovery.deleteToken(custom)]);
-    await discovery.createCustom(custom, 3);
+    await discovery.createCustom(custom, { size: 3 });
   });
   await catchUp();
   expect(await secondary.refresh(primary, change)).toBe(type);
@@ -304,9 +311,9 @@ test("a secondary that is ahead gets the SOA record, and one with an unknown ser
   const secondary = new StrictSecondary();
   await createToken(discovery);
   await serve(secondary);
-  secondary.serial = discovery.index + 1000;
+  secondary.serial = discovery.tokens.index + 1000;
   expect(await secondary.refresh(primary)).toBe("current");
-  for (const serial of [0, 2 ** 32 - 5, discovery.index + 2 ** 31 + 1]) {
+  for (const serial of [0, 2 ** 32 - 5, discovery.tokens.index + 2 ** 31 + 1]) {
     secondary.serial = serial;
     expect(await serve(secondary)).toBe("axfr");
   }

@@ -170,7 +170,7 @@ test("every token can be found after a crash at any step of creating, deleting a
         const tombstone = toDeletionTombstone(rules(), before, NOW);
         await change(
           (state, cluster) => (cluster === before ? "deleted" : state),
-          () => store.commit([{ token: before.token, before, after: undefined, tombstone }], index),
+          () => store.commit([save(tombstone, before)], index),
         );
         if (random.chance(500))
           await change(
@@ -187,7 +187,7 @@ test("every token can be found after a crash at any step of creating, deleting a
   await store.close();
 });
 
-test.for([0, 19])(
+test.for([0, 20])(
   "a registry of format %i has its old or its new schema, and all its members, after a crash at any step of the first start",
   async (format) => {
     const create = (): string => {

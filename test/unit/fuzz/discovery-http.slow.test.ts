@@ -349,7 +349,7 @@ test("malformed HTTP/2 never causes a logged error or leaks a long poll", async 
     { numRuns: RUNS, timeout: INPUT_MS_MAX },
   );
   // Check that some of the inputs were valid requests.
-  expect(harness.discovery.index).toBeGreaterThan(10);
+  expect(harness.discovery.tokens.index).toBeGreaterThan(10);
   expect(await (await fetch(`${harness.url}/health`)).text()).toBe("OK");
   await expect.poll(() => harness.discovery.waiting, { interval: 5 }).toBe(0);
   expect(harness.logged.filter((line) => line.includes('"level":"error"'))).toEqual([]);

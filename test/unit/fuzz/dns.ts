@@ -97,11 +97,11 @@ export async function fuzzDns(seed: number): Promise<number> {
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: ["192.0.2.53", "2001:db8::53"],
-    discovery,
+    tokens: discovery,
   });
   const transfers = new ZoneTransfers({
     responder,
-    discovery,
+    tokens: discovery,
     allowed: new Networks(["0.0.0.0/0"]),
     logger: silentLogger,
   });

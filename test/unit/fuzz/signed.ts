@@ -5,12 +5,13 @@
  */
 import { deepStrictEqual, notStrictEqual, strictEqual } from "node:assert";
 import { buildClusterRecords } from "#discovery/dns/cluster-records.ts";
-import { FORMAT, parseRecord } from "#discovery/registry/etcd/token-record.ts";
+import { FORMAT, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { acceptMessage } from "#discovery/rules/signed/accept-message.ts";
 import { assessTokenHealth, buildInitialClusterValue } from "#discovery/rules/signed/current-members.ts";
+import { getSignedMessages } from "#discovery/rules/signed/stored-messages.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import { ANNOUNCEMENT_KINDS } from "#discovery-api/signed/messages.ts";
 import { parseMessage } from "#discovery-api/signed/parse-message.ts";
@@ -123,7 +124,7 @@ function checkUsable(state: TokenCluster): void {
   assessTokenHealth(state, 0);
   for (const pair of buildInitialClusterValue(state)?.split(",") ?? [])
     strictEqual(/^[^=]+=http[^=]+$/.test(pair), true, pair);
-  strictEqual(state.signed?.registrations.length, state.members.length);
+  strictEqual(getSignedMessages(state)?.registrations.length, state.members.length);
   const value = JSON.stringify({ format: FORMAT, index: 1, writes: [], state });
-  notStrictEqual(parseRecord(state.token, value), undefined, "the store cannot read the token");
+  notStrictEqual(parseEntry(state.token, value), undefined, "the store cannot read the token");
 }

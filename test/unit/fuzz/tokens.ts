@@ -18,8 +18,9 @@ import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
-import { isDnsToken, isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
+import { isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
+import { getWantedSize } from "#discovery/rules/signed/current-members.ts";
 import { v3NameToToken } from "#discovery/rules/v3-name.ts";
 import { EventLog } from "#discovery/service/event-log.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
@@ -84,8 +85,8 @@ export async function fuzzTokens(seed: number): Promise<number> {
     const service = createService(discovery, logger);
     for (let n = 0; n < TOKENS; n++) {
       const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random, registry, mintToken);
-      const created = await discovery.find(v3NameToToken(name));
-      const isEditable = created.type === "live" && isDnsToken(created.cluster);
+      const created = await discovery.tokens.find(v3NameToToken(name));
+      const isEditable = created.type === "live" && created.cluster.kind === "dns";
       for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
         await Promise.all(
           Array.from({ length: BATCH_OPERATIONS }, () => operate(service, random, name, isEditable)),
@@ -93,7 +94,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
         assert.deepEqual(problems, []);
         if (random.chance(30)) time += HOUR_MS;
         await registry.settled();
-        const found = await discovery.find(v3NameToToken(name));
+        const found = await discovery.tokens.find(v3NameToToken(name));
         if (found.type !== "live") continue;
         const { cluster } = found;
         if (file !== undefined) {
@@ -105,8 +106,9 @@ export async function fuzzTokens(seed: number): Promise<number> {
             JSON.stringify((await secondRegistry.read(cluster.token, "current")).state),
             JSON.stringify(cluster),
           );
-        assert.equal(isSealed(cluster), cluster.members.length >= cluster.size);
-        const names = listRegisteredVoters(cluster).map((member) => member.name);
+        assert.equal(isSealed(cluster), cluster.members.length >= getWantedSize(cluster));
+        const voters = cluster.kind === "dns" ? cluster.members : listRegisteredVoters(cluster);
+        const names = voters.map((member) => member.name);
         assert.deepEqual([...new Set(names)], names);
       }
     }

@@ -42,7 +42,7 @@ async function useService(host = "127.0.0.1") {
     ...limits,
     listen,
     clientPort: 2379,
-    discovery,
+    tokens: discovery,
     logger: silentLogger,
   });
   let closed: Promise<void> | undefined;

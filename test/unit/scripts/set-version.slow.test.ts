@@ -29,6 +29,7 @@ test("a new version replaces the old one in documents and images, but not in add
       "docs/upgrade.md": "Since 0.1: from quorate_0.1.0_amd64.deb to quorate-0.2.0.tgz",
       "scripts/build-previous-release.sh": "# Version 0.1.0.\ncommit=88ac84c\n",
       "docs/images/bench-dns.json": "quorate 0.2.0",
+      "docs/internals/benchmarks.md": "0.2.0 against 0.1.0",
       "deploy/pod.yaml": "quorate:0.2.0 at 10.0.2.0/24, 0.2.0.1 and 10.2.0",
       "CHANGELOG.md": "## Unreleased (0.3.0)\n\n## 0.2.0\n",
     }),
@@ -37,6 +38,7 @@ test("a new version replaces the old one in documents and images, but not in add
     "docs/upgrade.md": "Since 0.1: from quorate_0.2.0_amd64.deb to quorate-0.2.1.tgz",
     "scripts/build-previous-release.sh": "# Version 0.2.0.\ncommit=v0.2.0\n",
     "docs/images/bench-dns.json": "quorate 0.2.0",
+    "docs/internals/benchmarks.md": "0.2.0 against 0.1.0",
     "deploy/pod.yaml": "quorate:0.2.1 at 10.0.2.0/24, 0.2.0.1 and 10.2.0",
     "CHANGELOG.md": "## 0.2.1\n\n## 0.2.0\n",
   });

@@ -2,8 +2,9 @@
 
 import { html } from "hono/html";
 import {
+  type FoundingCluster,
+  getExpiry,
   hasRegistered,
-  isDnsToken,
   isSealed,
   listProxies,
   listRegisteredVoters,
@@ -82,17 +83,17 @@ const HEALTH_UNKNOWN = "This service does not know whether the members are runni
 
 export function renderClusterPage(view: ClusterPageData): PageContent {
   const { cluster } = view;
-  if (isDnsToken(cluster)) return renderDnsTokenPage(view);
+  if (cluster.kind === "dns") return renderDnsTokenPage(view);
   const health = assessTokenHealth(cluster, view.now);
   if (health !== undefined) return renderRunningPage(view, health);
   const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
-  const [tone, title, detail] = describeProgress(view, registered);
+  const [tone, title, detail] = describeProgress(cluster, view.now, registered);
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${registered}" aria-label="${title}"></progress>
 <div id="notices">${renderRefusals(view, isComplete)}${renderWarnings(view)}</div>
 ${section("address", "Discovery URL", renderDiscoveryUrl(view))}
-${section("members", "Members", renderMembers(view))}
+${section("members", "Members", renderMembers(cluster, view.now))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("proxies", "Proxies", renderProxies(view))}
 ${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : renderStartSection(cluster, view, view.root))}
@@ -123,7 +124,11 @@ function renderRunningPage(view: ClusterPageData, health: ReportedVerdict): Page
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
 <div id="notices">${renderProblemsBanner(health, view.root)}${renderRefusals(view, true)}${renderWarnings(view)}</div>
 ${section("address", "", undefined)}
-${section("members", "Members", renderCurrentMembers(view, health))}
+${section(
+  "members",
+  "Members",
+  renderCurrentMembers(cluster, (id) => renderMemberHealth(cluster, health, id)),
+)}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("proxies", "", undefined)}
 ${section("start", "Add or replace a machine", renderStartSection(cluster, view, view.root))}
@@ -136,7 +141,7 @@ ${section("token", "About this token", renderTokenFacts(view))}
 /** Renders a DNS token's page. It leads with the domain, which is all that members and clients should get. */
 function renderDnsTokenPage(view: ClusterPageData): PageContent {
   const { cluster, domain, root } = view;
-  const title = `${plural(cluster.size, "member")} listed in DNS`;
+  const title = `${plural(cluster.members.length, "member")} listed in DNS`;
   const address =
     domain === undefined
       ? html`<p>This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.</p>`
@@ -146,7 +151,11 @@ function renderDnsTokenPage(view: ClusterPageData): PageContent {
   const main = html`${verdict("good", title, withLabel(cluster, HEALTH_UNKNOWN))}
 ${section("address", "Domain", address)}
 <div id="notices">${renderWarnings(view)}</div>
-${section("members", "Members", renderMembers(view))}
+${section(
+  "members",
+  "Members",
+  renderCurrentMembers(cluster, () => badge("neutral", "Listed")),
+)}
 ${section("start", "Start the members", renderStartSection(cluster, view, root))}
 ${section("use", "Use the cluster", renderUseSection(cluster, view, root))}
 ${section("edit", "Change the members", renderMemberForms(cluster, view, root))}
@@ -155,16 +164,16 @@ ${section("token", "About this token", facts)}
   return { title, main };
 }
 
-function withLabel({ label }: TokenCluster, detail: Markup | string): Markup | string {
+function withLabel({ settings: { label } }: TokenCluster, detail: Markup | string): Markup | string {
   return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
 }
 
-function renderCurrentMembers({ cluster }: ClusterPageData, health: ReportedVerdict): Markup {
+function renderCurrentMembers(cluster: TokenCluster, renderState: (id: string) => Markup): Markup {
   const members = listCurrentMembers(cluster);
   const shown = sortByName(takeFitting(members, formatRowText));
   const rows = shown.map(
     (member) =>
-      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${formatPeerUrls(member)}</span>${renderMemberHealth(cluster, health, member.id)}</li>`,
+      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${formatPeerUrls(member)}</span>${renderState(member.id)}</li>`,
   );
   return html`<ol class="members">${rows}</ol>${renderMoreLink(members.length - shown.length)}`;
 }
@@ -203,22 +212,22 @@ function fold(id: string, summary: string, content: Markup | undefined): Markup 
 }
 
 function describeProgress(
-  view: ClusterPageData,
+  cluster: FoundingCluster,
+  now: number,
   registered: number,
 ): [tone: Tone, title: string, detail: string] {
-  const { cluster } = view;
   const { size } = cluster;
   const all = plural(size, "member");
   const proxies = listProxies(cluster).length;
   const machines = proxies > 0 ? describeRoles(size, proxies) : `${size} of ${all} registered`;
   if (registered === size) return ["good", `Complete: ${machines}`, `Discovery is done. ${HEALTH_UNKNOWN}`];
-  if (hasFoundingEnded(cluster, view.now))
+  if (hasFoundingEnded(cluster, now))
     return [
       "bad",
       `${registered} of ${all} registered`,
       "The founding window has ended, and no cluster has reported.",
     ];
-  if (cluster.signed !== undefined)
+  if (cluster.kind === "signed")
     return ["pending", "Waiting for founders", `${registered} of ${all} registered.`];
   return [
     "pending",
@@ -229,7 +238,7 @@ function describeProgress(
   ];
 }
 
-function renderMembers({ cluster, now }: ClusterPageData): Markup {
+function renderMembers(cluster: FoundingCluster, now: number): Markup {
   const shown = sortByName(takeFitting(listRegisteredVoters(cluster), formatRowText));
   const missing = cluster.size - Math.min(cluster.members.length, cluster.size);
   const empty = Math.min(missing, ROWS_MAX - shown.length);
@@ -304,7 +313,7 @@ function renderWarnings(view: ClusterPageData): Markup | "" {
 
 function renderStaticMembers(cluster: TokenCluster): Markup | undefined {
   const members = buildInitialClusterValue(cluster);
-  if (members === undefined || cluster.signed !== undefined) return undefined;
+  if (members === undefined || cluster.kind === "signed") return undefined;
   if (members.length > LIST_LENGTH_MAX)
     return html`<p>The list is too long for this page. See <code>initial_cluster</code> in <a href="?status">the status</a>.</p>`;
   return html`<p>To start all members without discovery, pass this value to <code>--initial-cluster</code>.</p>${copyable(quoteForShell(members), "Copy the member list")}`;
@@ -312,7 +321,7 @@ function renderStaticMembers(cluster: TokenCluster): Markup | undefined {
 
 /** Returns undefined for a signed token, whose URL is of no use to a machine. */
 function renderDiscoveryUrl({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup | undefined {
-  if (cluster.signed !== undefined) return undefined;
+  if (cluster.kind === "signed") return undefined;
   const powers = isSealed(cluster)
     ? `see the members${isProtected ? "" : " and delete the token"}`
     : `join${isProtected ? "" : " or remove members"}`;
@@ -320,15 +329,15 @@ function renderDiscoveryUrl({ cluster, discoveryUrl, isProtected }: ClusterPageD
 }
 
 function renderTokenFacts({ cluster }: ClusterPageData): Markup {
-  if (cluster.signed === undefined) return renderLifetime(cluster);
+  if (cluster.kind !== "signed") return renderLifetime(cluster);
   const until = isSealed(cluster) ? 0 : getStoredDescriptor(cluster)?.foundUntil;
   const founding = until ? html` The founding window ends ${renderDate(until)}.` : "";
   return html`<p class="hint">This is a signed token, so the URL of this page holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding}</p>${renderLifetime(cluster)}`;
 }
 
 function renderLifetime(cluster: TokenCluster): Markup {
-  const end =
-    cluster.expiresAt === undefined ? "never expire" : html`expire ${renderDate(cluster.expiresAt)}`;
+  const expiresAt = getExpiry(cluster);
+  const end = expiresAt === undefined ? "never expire" : html`expire ${renderDate(expiresAt)}`;
   return html`<p class="hint" id="lifetime">This token and its DNS names <b>${end}</b>. ${formatMessageHtml(describeDependents(cluster))}</p>`;
 }
 
@@ -339,9 +348,10 @@ function stripQuery(url: string): string {
 function renderTroubleshooting(view: ClusterPageData): Markup {
   const { cluster, base, discoveryUrl, root } = view;
   const doctor = `${formatQuorateCommand(view)} doctor`;
-  const command = cluster.signed
-    ? `${formatJoinVariable(base)} ${doctor}`
-    : `${doctor} ${quoteForShell(discoveryUrl)}`;
+  const command =
+    cluster.kind === "signed"
+      ? `${formatJoinVariable(base)} ${doctor}`
+      : `${doctor} ${quoteForShell(discoveryUrl)}`;
   return html`<p>On the member&rsquo;s machine, check that it reaches this service. The response lists rejected registrations.</p>
 ${copyable(`curl ${quoteForShell(`${stripQuery(discoveryUrl)}?status`)}`, "Copy the status command")}
 <p>If quorate is installed there, run a full diagnosis.</p>
@@ -350,6 +360,7 @@ ${copyable(command, "Copy the doctor command")}
 }
 
 function renderRemovalCommands({ cluster, discoveryUrl, isProtected }: ClusterPageData): Markup | undefined {
+  if (cluster.kind !== "open") return undefined;
   // `removeMember` rejects deletions once a member has registered over v3.
   const isFixed = isSealed(cluster) || cluster.members.some(({ protocol }) => protocol === "v3");
   if (isFixed || cluster.members.length === 0) return undefined;

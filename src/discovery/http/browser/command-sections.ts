@@ -1,7 +1,7 @@
 /** The two sections of a token's page that offer commands: start the members, and use the cluster. */
 
 import { html } from "hono/html";
-import { hasRegistered, isDnsToken, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { hasRegistered, isSealed, type OpenCluster, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
@@ -29,7 +29,7 @@ export function renderStartSection(
   context: CommandContext,
   root: string,
 ): Markup | undefined {
-  if (cluster.signed !== undefined) return renderJoinCommand(cluster, context, root);
+  if (cluster.kind === "signed") return renderJoinCommand(cluster, context, root);
   const methods = listStartMethods(cluster, context).map(({ label, hint, guide, offers }) => {
     const id = toElementId(label);
     const link = guide && html` <a href="${root}docs/${guide[1]}">${guide[0]}</a>`;
@@ -88,7 +88,7 @@ export function renderUseSection(
   root: string,
 ): Markup | undefined {
   if (!isSealed(cluster)) return undefined;
-  if (cluster.signed !== undefined)
+  if (cluster.kind === "signed")
     return html`${renderClientCommands(cluster, context, root)}${renderDigCommand(context)}`;
   const endpoints = listKnownMembers(cluster, context.defaultClientPort)
     .map(({ host, clientPort }) => `${host}:${clientPort}`)
@@ -103,7 +103,7 @@ export function renderUseSection(
   }));
   return html`<p class="hint">Check the members’ health, and store a key. The service only knows their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}
 ${renderDigCommand(context)}
-${isDnsToken(cluster) ? "" : html`<p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/by-hand#add-a-member">add a member</a>.</p>`}`;
+${cluster.kind === "dns" ? "" : html`<p class="hint">${describeLateMember(cluster)} To grow the cluster, <a href="${root}docs/cluster/by-hand#add-a-member">add a member</a>.</p>`}`;
 }
 
 function renderDigCommand(context: CommandContext): Markup | "" {
@@ -117,7 +117,7 @@ function renderDigCommand(context: CommandContext): Markup | "" {
   return html`<p class="hint">Find the members in DNS.</p>${copyable(`dig +short ${at ?? ""}SRV ${quoteForShell(srv.name)}`, "Copy the dig command")}`;
 }
 
-function describeLateMember({ members }: TokenCluster): string {
+function describeLateMember({ members }: OpenCluster): string {
   if (members.find(hasRegistered)?.protocol === "v3")
     return "Another quorate node that uses this token becomes a proxy, and is listed here if it has its own peer URL. etcd exits instead.";
   return "Another member that uses the discovery URL becomes a proxy. quorate node forwards all requests, and is listed here if it has its own peer URL. The proxy of etcd 3.5 and older only forwards the v2 API, cannot restart until you move the folder “member” out of its data directory, and is not listed if it starts after the cluster is full. etcd 3.6 exits instead.";

@@ -1,6 +1,7 @@
 /** The forms with which the owner of a DNS token edits its members, and the page that shows the result. */
 import { html } from "hono/html";
-import { listRegisteredVoters, type TokenCluster } from "#discovery/rules/cluster.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
 import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import { formatMessageHtml, type Markup, tabs, verdict } from "#net/web/components.ts";
@@ -17,7 +18,7 @@ export function renderMemberForms(
   { domain = "DOMAIN", isProtected }: CommandContext,
   root: string,
 ): Markup {
-  const members = sortByName(listRegisteredVoters(cluster));
+  const members = sortByName(listCurrentVoters(cluster));
   const scheme = /^https:/i.test(members[0]?.peerUrls[0] ?? "") ? "https" : "http";
   const newName = html`<label>Name <input name="name" required autocapitalize="off" spellcheck="false"></label>`;
   // An option's ID keeps a live update from turning the selected option into another member.

@@ -58,7 +58,7 @@ export class BrowserPages {
     this.#checkHealth = health;
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
-    services.discovery.onChange(({ token }) => this.#streams.notifyChange(token));
+    services.discovery.tokens.onChange(({ token }) => this.#streams.notifyChange(token));
   }
 
   async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {

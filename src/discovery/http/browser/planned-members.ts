@@ -2,8 +2,9 @@
  * The names and ports that a token's page gives to members. The start commands and the commands that check the
  * cluster both use this plan, because members register no client URLs. Pure.
  */
-import { listRegisteredVoters, type Scheme, type TokenCluster } from "#discovery/rules/cluster.ts";
+import type { FoundingCluster, Scheme, TokenCluster } from "#discovery/rules/cluster.ts";
 import { parseKnownUrls } from "#discovery/rules/peer-url.ts";
+import { getWantedSize, listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 
 export interface PlannedMember {
@@ -48,7 +49,7 @@ export function planLocalMembers(seed: string, count: number): readonly PlannedM
  * use the port below its peer port, like etcd's 2379 and 2380.
  */
 export function listKnownMembers(cluster: TokenCluster, defaultClientPort: number): readonly PlannedMember[] {
-  const voters = listRegisteredVoters(cluster).flatMap((member) =>
+  const voters = listCurrentVoters(cluster).flatMap((member) =>
     parseKnownUrls(member.peerUrls)
       .slice(0, 1)
       .map((url) => ({ member, url })),
@@ -57,10 +58,11 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
   const spare = planLocalMembers(cluster.token, voters.length);
   return voters.map(({ member, url: { scheme, host: bare, port } }, at) => {
     const host = bare.includes(":") ? `[${bare.replace("%", "%25")}]` : bare;
-    const isGuessed = isLoopbackUrlHost(host) && (cluster.clientPort === undefined || port >= FIRST_PORT);
+    const isGuessed =
+      isLoopbackUrlHost(host) && (cluster.settings.clientPort === undefined || port >= FIRST_PORT);
     const isShared = isGuessed || voters.some(({ url }, other) => other !== at && url.host === bare);
     const ownPort = (peerPorts.has(port - 1) ? spare[at]?.clientPort : undefined) ?? port - 1;
-    const clientPort = isShared ? ownPort : (cluster.clientPort ?? defaultClientPort);
+    const clientPort = isShared ? ownPort : (cluster.settings.clientPort ?? defaultClientPort);
     return {
       name: member.name,
       scheme,
@@ -71,16 +73,16 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
   });
 }
 
-export function fitsOneMachine({ size }: TokenCluster, known: readonly PlannedMember[]): boolean {
+export function fitsOneMachine(cluster: TokenCluster, known: readonly PlannedMember[]): boolean {
   return (
-    size <= LOCAL_MEMBERS_MAX &&
+    getWantedSize(cluster) <= LOCAL_MEMBERS_MAX &&
     known.every(({ scheme, host }) => scheme === "http" && isLoopbackUrlHost(host))
   );
 }
 
 /** Returns the members that would complete the cluster on one machine, or undefined if it cannot run on one. */
 export function planMissingLocalMembers(
-  cluster: TokenCluster,
+  cluster: FoundingCluster,
   known: readonly PlannedMember[],
 ): readonly PlannedMember[] | undefined {
   if (!fitsOneMachine(cluster, known)) return undefined;

@@ -31,7 +31,7 @@ export function formatLocalStartCommand(
   const { name = "" } = member;
   const peerUrl = quoteForShell(formatPlannedPeerUrl(member));
   const clientUrl = quoteForShell(formatPlannedClientUrl(member));
-  // A name from version 0.5 could contain a path, or be too long for a file name.
+  // A stored name could contain a path, or be too long for a file name.
   const folder = `${name.slice(0, FOLDER_NAME_MAX).replaceAll(/\W/g, "_")}-${fnvHashText(token + name, FNV_OFFSET_BASIS).toString(16)}`;
   return joinContinuationLines([
     `${program} --data-dir ${DEMO_FOLDER}/${folder} --name ${quoteForShell(name)}`,

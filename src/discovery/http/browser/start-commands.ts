@@ -1,6 +1,11 @@
 /** Chooses the ways to start a token's members: on this machine, on several, or through DNS. Pure. */
 
-import { isDnsToken, isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
+import {
+  type DnsCluster,
+  type FoundingCluster,
+  isSealed,
+  type TokenCluster,
+} from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
 import { getPublishedUrl } from "#discovery/rules/dns-token.ts";
 import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
@@ -106,7 +111,7 @@ export function chooseNameServer(context: CommandContext): HostPort | undefined 
  */
 export function listStartMethods(cluster: TokenCluster, context: CommandContext): readonly StartMethod[] {
   const known = listKnownMembers(cluster, context.defaultClientPort);
-  if (isDnsToken(cluster)) return listDnsMethods(cluster, context, known);
+  if (cluster.kind === "dns") return listDnsMethods(cluster, context, known);
   if (isSealed(cluster)) return [];
   const local = planMissingLocalMembers(cluster, known);
   const launches = listUrlLaunches(cluster, context, known);
@@ -141,7 +146,7 @@ function buildMultiMachineMethod(
     scheme: /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
     host: "$IP",
     peerPort: 2380,
-    clientPort: cluster.clientPort ?? context.defaultClientPort,
+    clientPort: cluster.settings.clientPort ?? context.defaultClientPort,
   };
   return {
     label: "Several machines",
@@ -169,7 +174,7 @@ export function listTokenFlags(token: string, base: string): readonly string[] {
  * narrows the choice.
  */
 function listUrlLaunches(
-  cluster: TokenCluster,
+  cluster: FoundingCluster,
   { base, discoveryUrl }: CommandContext,
   known: readonly PlannedMember[],
 ): readonly Launch[] {
@@ -193,7 +198,7 @@ function listUrlLaunches(
 
 /** Returns the only way to start the members of a DNS token, or none if the service does not serve DNS. */
 function listDnsMethods(
-  cluster: TokenCluster,
+  cluster: DnsCluster,
   context: CommandContext,
   known: readonly PlannedMember[],
 ): readonly StartMethod[] {
@@ -227,7 +232,7 @@ function listDnsMethods(
 }
 
 function buildNewDnsTokenMethod(
-  { token, size }: TokenCluster,
+  { token, size }: FoundingCluster,
   context: CommandContext,
 ): StartMethod | undefined {
   if (size > LOCAL_MEMBERS_MAX) return undefined;

@@ -60,7 +60,7 @@ export function rankAttention(cluster: TokenCluster, now: number): number | unde
 }
 
 export class AttentionScan {
-  readonly #discovery: Pick<Discovery, "list" | "systemNow">;
+  readonly #discovery: Pick<Discovery, "tokens" | "systemNow">;
   readonly #logger: Logger;
   readonly #isPublic: boolean;
   readonly #limits: typeof SCAN_LIMITS;
@@ -69,7 +69,7 @@ export class AttentionScan {
   #awaited: Promise<AttentionResult> | undefined;
   #nextAt = 0;
 
-  constructor(discovery: Pick<Discovery, "list" | "systemNow">, logger: Logger, options: ScanOptions) {
+  constructor(discovery: Pick<Discovery, "tokens" | "systemNow">, logger: Logger, options: ScanOptions) {
     this.#discovery = discovery;
     this.#logger = logger;
     this.#isPublic = options.isPublic;
@@ -124,7 +124,7 @@ export class AttentionScan {
     });
     let cursor: string | undefined;
     do {
-      const step = await this.#discovery.list({ skipsOrdinary: true, limit: stepTokens, cursor });
+      const step = await this.#discovery.tokens.list({ skipsOrdinary: true, limit: stepTokens, cursor });
       for (const cluster of step.clusters) {
         const rank = rankAttention(cluster, readAt);
         if (rank === undefined) continue;

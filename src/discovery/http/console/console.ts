@@ -157,7 +157,7 @@ export function createConsole(services: HttpServices): App {
 
 /** Returns undefined while a front end over etcd is still counting, which can take a minute after its start. */
 async function readStats(discovery: Discovery): Promise<StoreStats | undefined> {
-  return discovery.storage.state.isCounting ? undefined : discovery.stats();
+  return discovery.storage.state.isCounting ? undefined : discovery.tokens.stats();
 }
 
 function usesScan({ filter, search }: ListQuery): boolean {
@@ -216,9 +216,11 @@ async function handleSearch(
   const typed = hideUrlSecrets(query.search).match(/\S+/g) ?? [];
   for (const word of typed) {
     const [label = ""] = word.split(".");
-    const named = isHashedLabel(label) ? (await discovery.findByLabel(label))?.token : parsePastedToken(word);
+    const named = isHashedLabel(label)
+      ? (await discovery.tokens.findByLabel(label))?.token
+      : parsePastedToken(word);
     // Go straight to a single token: the index finds it at once, while a search for its hash reads the whole registry.
-    const found = named !== undefined && typed.length === 1 ? await discovery.find(named) : undefined;
+    const found = named !== undefined && typed.length === 1 ? await discovery.tokens.find(named) : undefined;
     if (found?.type === "live")
       return seeOther(`${getRootPath(c)}admin/token?id=${links.createId(found.cluster)}`);
     words.push(named === undefined ? word : hashToken(named));

@@ -1,7 +1,7 @@
 /** The list of tokens, with its search and filters. */
 
 import { html } from "hono/html";
-import { isDnsToken, isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { isSealed, listProxies, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import {
   assessTokenHealth,
@@ -116,7 +116,7 @@ function renderNoTokens(root: string): Markup {
 export function findClusterName(cluster: TokenCluster): string | undefined {
   const names = listCurrentVoters(cluster).flatMap(({ name }) => name || []);
   const members = toPrintable(truncate(names.toSorted().join(", "), NAMES_LENGTH_MAX));
-  return cluster.label ?? cluster.domain ?? (members || undefined);
+  return cluster.settings.label ?? cluster.settings.domain ?? (members || undefined);
 }
 
 /** Renders a notice if the scan of a large registry is unfinished, old or truncated. */
@@ -146,9 +146,9 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
     return badge(...getHealthBadgeText(health));
   if (kind === "fault") return badge("bad", "Problem");
   if (hasFoundingEnded(cluster, now)) return badge("warning", "Never formed");
-  if (cluster.signed !== undefined) return badge("pending", "Waiting for founders");
+  if (cluster.kind === "signed") return badge("pending", "Waiting for founders");
   if (kind === "incomplete") return badge("warning", "Incomplete");
-  if (isDnsToken(cluster)) return badge("good", "In DNS");
+  if (cluster.kind === "dns") return badge("good", "In DNS");
   return isSealed(cluster) ? badge("good", "Complete") : badge("pending", "Waiting");
 }
 
@@ -162,8 +162,8 @@ function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Marku
   const name = findClusterName(cluster);
   const proxies = listProxies(cluster).length;
   const members =
-    proxies > 0 || isDnsToken(cluster)
-      ? describeRoles(cluster.size, proxies)
+    proxies > 0 || cluster.kind === "dns"
+      ? describeRoles(getWantedSize(cluster), proxies)
       : `${countRegistered(cluster)} of ${getWantedSize(cluster)}`;
   const reason = truncate(findTokenProblem(cluster, now)?.text ?? "", REASON_LENGTH_MAX);
   const { state, checkedAt } = assessTokenHealth(cluster, now) ?? {};

@@ -88,7 +88,7 @@ function readQuery({ discovery }: HttpServices, given: URLSearchParams): PurgeQu
     olderThanMs: values["older-than"],
     newerThanMs: values["newer-than"],
     includesProtected: values["include-protected"],
-    previewedAt: values["previewed-at"] ?? Math.ceil(discovery.now()),
+    previewedAt: values["previewed-at"] ?? Math.ceil(discovery.tokens.now()),
   };
 }
 

@@ -37,7 +37,7 @@ const SEARCH_MS_MAX = 10_000;
  * @throws EnvironmentError, or RefusedError bad_cursor.
  */
 export async function searchStore(
-  discovery: Pick<Discovery, "list" | "systemNow">,
+  discovery: Pick<Discovery, "tokens" | "systemNow">,
   { filter, search, after }: ListQuery,
   size: number,
 ): Promise<TokenSelection> {
@@ -49,13 +49,13 @@ export async function searchStore(
   const clusters: TokenCluster[] = [];
   let next = after || undefined;
   do {
-    const step = await discovery.list({ ...query, cursor: next, limit: size - clusters.length });
+    const step = await discovery.tokens.list({ ...query, cursor: next, limit: size - clusters.length });
     clusters.push(...step.clusters.filter(isWanted));
     next = step.next;
     await setImmediate();
   } while (next !== undefined && clusters.length < size && performance.now() < deadline);
   if (next !== undefined && clusters.length === size) {
-    const following = await discovery.list({ ...query, cursor: next, limit: 1 });
+    const following = await discovery.tokens.list({ ...query, cursor: next, limit: 1 });
     if (following.clusters.length === 0) next = following.next;
   }
   // With etcd, tokens arrive in the order of their hashes, so at least sort within the page.
@@ -67,7 +67,7 @@ export async function searchStore(
  * @param after A position in the scan's list.
  */
 export async function selectAttention(
-  discovery: Pick<Discovery, "find" | "systemNow">,
+  discovery: Pick<Discovery, "tokens" | "systemNow">,
   { tokens }: AttentionResult,
   after: string,
   size: number,
@@ -76,7 +76,7 @@ export async function selectAttention(
   const end = start + size;
   const clusters: TokenCluster[] = [];
   for (const token of tokens.slice(start, end)) {
-    const found = await discovery.find(token);
+    const found = await discovery.tokens.find(token);
     if (found.type === "live" && rankAttention(found.cluster, discovery.systemNow()) !== undefined)
       clusters.push(found.cluster);
     await setImmediate();

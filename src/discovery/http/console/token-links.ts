@@ -34,13 +34,12 @@ export class TokenLinks {
    * Finds the live token for a result of `createId`.
    * @throws EnvironmentError if the registry cannot be read.
    */
-  async find(
-    id: string,
-    discovery: Pick<Discovery, "find" | "findByLabel">,
-  ): Promise<TokenCluster | undefined> {
+  async find(id: string, discovery: Pick<Discovery, "tokens">): Promise<TokenCluster | undefined> {
     const [creation, name = ""] = id.split("_");
-    const token = isHashedLabel(name) ? (await discovery.findByLabel(name))?.token : this.decrypt(name);
-    const found = token === undefined ? undefined : await discovery.find(token as Token);
+    const token = isHashedLabel(name)
+      ? (await discovery.tokens.findByLabel(name))?.token
+      : this.decrypt(name);
+    const found = token === undefined ? undefined : await discovery.tokens.find(token as Token);
     return found?.type === "live" && formatCreation(found.cluster) === creation ? found.cluster : undefined;
   }
 

@@ -2,7 +2,7 @@
 
 import { html } from "hono/html";
 import {
-  isDnsToken,
+  getExpiry,
   isPermanent,
   isSealed,
   listProxies,
@@ -25,7 +25,7 @@ import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "../browser/announcement-list.ts";
 import { renderMemberHealth, renderProblemsBanner, renderReportAge } from "../browser/health-view.ts";
 import { renderDate } from "../browser/time-text.ts";
-import { getDiscoveryUrl } from "../paths.ts";
+import { getTokenPath } from "../paths.ts";
 import { summarizeMembers } from "../status.ts";
 import { findTokenProblem } from "../token-summary.ts";
 import { findClusterName, formatListPath, renderStatusBadge } from "./list-page.ts";
@@ -43,7 +43,8 @@ export function renderTokenPage(
   notice: Markup | "",
   now: number,
 ): PageContent {
-  const { token, kind, createdAt, expiresAt, createdBy, createdFrom, domain } = cluster;
+  const { token, kind, createdAt, createdBy, createdFrom, settings } = cluster;
+  const expiresAt = getExpiry(cluster);
   const title = getDisplayName(cluster);
   const problem = findTokenProblem(cluster, now);
   const health = assessTokenHealth(cluster, now);
@@ -54,8 +55,9 @@ export function renderTokenPage(
       : undefined;
   const facts = Object.entries({
     Hash: hashToken(token),
-    Kind: kind === "minted" ? (isDnsToken(cluster) ? "DNS" : "open") : kind,
-    Domain: domain,
+    Kind:
+      kind === "open" && cluster.isCustom ? "custom" : { open: "open", dns: "DNS", signed: "signed" }[kind],
+    Domain: settings.domain,
     "Created with key": renderSearchLink("key", createdBy),
     "Created from": renderSearchLink("from", createdFrom),
     Created: renderDate(createdAt),
@@ -75,7 +77,7 @@ export function renderTokenPage(
     return html`<section><h2>${heading}</h2><ol class="members brief">${rows}</ol>${hidden > 0 ? html`<p class="more">and ${hidden} more</p>` : ""}</section>`;
   };
   const announced = renderAnnouncementList(cluster, now);
-  const clusterPage = root + getDiscoveryUrl({ ...cluster, members: [] }, "").slice(1);
+  const clusterPage = root + getTokenPath(cluster).slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
 <h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
 ${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
@@ -103,7 +105,7 @@ export function renderExtendPage(
   by: string,
   until: number,
 ): PageContent {
-  const text = html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(cluster.expiresAt ?? until)}.`;
+  const text = html`The token will expire on <b>${renderDate(until)}</b> instead of ${renderDate(getExpiry(cluster) ?? until)}.`;
   const submit = html`<input type="hidden" name="by" value="${by}"><button>Extend token</button>`;
   return renderConfirmation("Extend", cluster, id, now, root, text, submit);
 }

@@ -1,7 +1,7 @@
 /** Streams a registry from one store to another, and verifies the result. */
 
 import { hash } from "node:crypto";
-import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
+import type { TokenRecord } from "#discovery/rules/cluster.ts";
 import { isCluster } from "#discovery/rules/cluster-rules.ts";
 import { EnvironmentError, RefusedError } from "#lib/errors.ts";
 import { isJsonObject } from "#lib/json-object.ts";
@@ -9,7 +9,7 @@ import { plural } from "#lib/plural.ts";
 import { INDEX_JUMP } from "../sqlite/sqlite-backup.ts";
 
 export interface CopiedToken {
-  readonly state: TokenCluster | Tombstone;
+  readonly state: TokenRecord;
   /** No client has seen a higher index for this token. */
   readonly index: number;
 }
@@ -112,7 +112,7 @@ export class Inventory {
   members = 0;
   #digest = 0n;
 
-  add(state: TokenCluster | Tombstone): void {
+  add(state: TokenRecord): void {
     // Ignore `createdIndex`, because a copy to SQLite may raise it.
     this.#digest += BigInt(`0x${hash("sha256", JSON.stringify({ ...state, createdIndex: 0 }, sortFields))}`);
     this.count++;

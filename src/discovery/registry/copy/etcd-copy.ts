@@ -2,7 +2,6 @@
 
 import { randomUUID } from "node:crypto";
 import { HOURS_MAX } from "#discovery/rules/activity.ts";
-import { hashToken } from "#discovery/rules/hash-token.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import {
   type Keyspace,
@@ -20,9 +19,9 @@ import { plural } from "#lib/plural.ts";
 import { Layout } from "../etcd/layout.ts";
 import { parseMeta, type RegistryMeta } from "../etcd/meta.ts";
 import { scanTokens } from "../etcd/scan.ts";
-import { FORMAT, type TokenRecord } from "../etcd/token-record.ts";
+import { FORMAT, type TokenEntry } from "../etcd/token-entry.ts";
 import { countSkippedSerials } from "../journal.ts";
-import { StoreError } from "../store.ts";
+import { createDamageError, StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
 const CALL_TIMEOUT_MS = 30_000;
@@ -57,16 +56,13 @@ export class EtcdLocation {
    * @param revision The revision to read at, or 0 for the current revision.
    */
   async *readTokens(revision: number): AsyncGenerator<CopiedToken> {
-    for await (const { token, record } of scanTokens((query) => this.range(query), this.layout, revision)) {
-      if (record === undefined) {
-        throw new StoreError(
-          "registry_corrupt",
-          this.location,
-          `the token with the hash ${hashToken(token)} is unreadable`,
-          { advice: "upgrade quorate, or delete the token's key" },
-        );
-      }
-      yield record;
+    for await (const { token, pair, entry } of scanTokens(
+      (query) => this.range(query),
+      this.layout,
+      revision,
+    )) {
+      if (entry === undefined) throw createDamageError(this.location, this.layout.describePlace(token, pair));
+      yield entry;
     }
   }
 
@@ -149,16 +145,9 @@ export class EtcdTarget implements CopyTarget {
   }
 
   async add({ state, index }: CopiedToken): Promise<void> {
-    const record: TokenRecord = {
-      format: FORMAT,
-      isHashed: true,
-      hasRightExpiry: true,
-      index,
-      writes: [],
-      state,
-    };
-    const operations = this.#etcd.layout.buildOperations(state.token, undefined, record);
-    const bytes = Buffer.byteLength(JSON.stringify(record));
+    const entry: TokenEntry = { format: FORMAT, index, writes: [], state };
+    const operations = this.#etcd.layout.buildOperations(state.token, undefined, entry);
+    const bytes = Buffer.byteLength(JSON.stringify(entry));
     if (
       this.#batch.length + operations.length > this.#batchOperationsMax ||
       this.#batchBytes + bytes > BATCH_BYTES_MAX

@@ -2,15 +2,14 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
-import { isCluster } from "#discovery/rules/cluster-rules.ts";
+import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { ServiceFile } from "../sqlite/service-files.ts";
 import { backUpSqlite, finishBackup, isRegistryInUse } from "../sqlite/sqlite-backup.ts";
 import { PartialFile } from "../sqlite/sqlite-file.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "../sqlite/sqlite-registry.ts";
-import type { StoreChange } from "../store.ts";
+import { type OnDamaged, type StoreChange, StoreError } from "../store.ts";
 import type { CopiedToken, CopySource, CopyTarget, RegistryPosition } from "./copy-registry.ts";
 
 /** Reads an SQLite registry through a temporary backup, so that the original keeps its format and allows a rollback. */
@@ -27,7 +26,7 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
       count: store.usage.countRows(),
       serial: index,
       indexFloor: index,
-      tokens: () => readTokens(store, index),
+      tokens: () => readTokens(store, index, file),
       isChanging: async () => wasServed || (await isRegistryInUse(file)),
       close: () => store.close(),
     };
@@ -37,10 +36,18 @@ export async function openSqliteSource(file: string): Promise<CopySource> {
   }
 }
 
-async function* readTokens(store: SqliteRegistry, index: number): AsyncGenerator<CopiedToken> {
+/** @param location The file that the operator knows. The store's own file is a temporary one. */
+async function* readTokens(
+  store: SqliteRegistry,
+  index: number,
+  location: string,
+): AsyncGenerator<CopiedToken> {
+  const fail: OnDamaged = ({ code, reason }) => {
+    throw new StoreError(code, location, reason);
+  };
   let cursor: string | undefined;
   do {
-    const { states, next } = await store.scan(cursor);
+    const { states, next } = await store.scan(cursor, fail);
     for (const state of states) yield { state, index };
     cursor = next;
   } while (cursor !== undefined);
@@ -94,23 +101,25 @@ export class SqliteTarget implements CopyTarget {
   }
 
   add({ state, index }: CopiedToken): Promise<void> {
-    const { token } = state;
-    const cluster = isCluster(state) ? state : buildPlaceholder(state);
+    const cluster = getCluster(state);
     // SQLite uses this index as the row's key, so it must be unique. In etcd, every minted token is created at the same
     // index.
-    this.#createdIndex = Math.max(this.#createdIndex + 1, cluster.createdIndex);
-    this.#lastIndex = Math.max(this.#lastIndex, this.#createdIndex, index);
-    const created = { ...cluster, createdIndex: this.#createdIndex };
-    this.#batch.push({ token, before: undefined, after: created });
-    if (!isCluster(state)) this.#batch.push({ token, before: created, after: undefined, tombstone: state });
-    this.#batchRows += 1 + cluster.members.length;
+    const createdIndex = Math.max(this.#createdIndex + 1, cluster?.createdIndex ?? 0);
+    this.#createdIndex = createdIndex;
+    this.#lastIndex = Math.max(this.#lastIndex, createdIndex, index);
+    this.#batch.push({
+      before: undefined,
+      after: cluster ? { ...cluster, createdIndex } : state,
+      createdIndex,
+    });
+    this.#batchRows += 1 + (cluster?.members.length ?? 0);
     if (this.#batchRows >= this.#batchRowsMax) this.#flush();
     return Promise.resolve();
   }
 
   async *readBack(): AsyncGenerator<CopiedToken> {
     this.#flush();
-    yield* readTokens(this.#store, this.#lastIndex);
+    yield* readTokens(this.#store, this.#lastIndex, this.location);
   }
 
   async publish({ serial, indexFloor }: RegistryPosition): Promise<void> {
@@ -139,22 +148,4 @@ function checkTargetIsFree(file: string, purpose: Purpose): void {
     throw new RefusedError("target_not_empty", `the target is not empty: ${found} exists`, {
       advice: "move it away, or choose another target",
     });
-}
-
-/** Builds a cluster to create and then delete, because SQLite keeps a tombstone in the row of its former cluster. */
-function buildPlaceholder({ token, at, createdBy, createdFrom, idempotencyHash }: Tombstone): TokenCluster {
-  const absent = { expiresAt: undefined, domain: undefined, sealedIndex: undefined };
-  return {
-    token,
-    kind: "custom",
-    size: 1,
-    createdIndex: 0,
-    createdAt: at,
-    createdBy,
-    createdFrom,
-    idempotencyHash,
-    members: [],
-    removed: [],
-    ...absent,
-  };
 }

@@ -13,18 +13,17 @@ import { SILENCE_MS_MAX } from "../front-ends.ts";
 import {
   countSkippedSerials,
   JOURNAL_CHANGES_MAX,
-  type OnDamaged,
   type RegistryChanges,
   type RegistryVersion,
   type RegistryView,
   toPublishedOrNothing,
 } from "../journal.ts";
-import { StoreError } from "../store.ts";
+import { createDamageError, type OnDamaged, StoreError } from "../store.ts";
 import { parseMeta } from "./meta.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
-import { scanTokens } from "./scan.ts";
+import { type ScannedToken, scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
-import { getRecordCluster, parseRecord } from "./token-record.ts";
+import { parseEntry } from "./token-entry.ts";
 
 /** etcd allows 128 operations in a transaction. */
 const REVISIONS_PER_READ_MAX = 100;
@@ -69,25 +68,30 @@ export class EtcdJournal {
     }
   }
 
-  async readVersion(): Promise<RegistryVersion> {
+  async readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
     const { serialBase, updated, begin, revision } = await this.#readPosition();
     return {
-      ...this.#getView(revision),
+      ...this.#getView(revision, onDamaged),
       index: serialBase + updated,
-      all: (onDamaged) => this.#readAll(revision, onDamaged),
+      all: () => this.#readAll(revision, onDamaged),
       countTokens: async () =>
         (await this.#link.range({ ...this.#link.layout.tokens, countOnly: true })).count,
       findChanges: async (since) =>
-        since - serialBase < begin ? undefined : this.#findChanges(since - serialBase, revision),
+        since - serialBase < begin ? undefined : this.#findChanges(since - serialBase, revision, onDamaged),
     };
   }
 
   async *#readAll(revision: number, onDamaged: OnDamaged): AsyncGenerator<PublishedCluster> {
-    for await (const { token, record } of scanTokens(this.#link.range, this.#link.layout, revision)) {
-      if (record === undefined) onDamaged(token, "its value is unreadable");
-      const published = toPublishedOrNothing(getRecordCluster(record), onDamaged);
+    for await (const scanned of scanTokens(this.#link.range, this.#link.layout, revision)) {
+      const published = this.#toPublished(scanned, onDamaged);
       if (published !== undefined) yield published;
     }
+  }
+
+  #toPublished({ token, pair, entry }: ScannedToken, onDamaged: OnDamaged): PublishedCluster | undefined {
+    const { layout } = this.#link;
+    if (entry === undefined) onDamaged(createDamageError(layout.prefix, layout.describePlace(token, pair)));
+    return toPublishedOrNothing(entry?.state);
   }
 
   /** Reads the registry's position at a revision at which `zones` names our settings. */
@@ -116,7 +120,11 @@ export class EtcdJournal {
    * Goes back through the versions of `updated`, from `revision` to the one that was written at `since`. It never reads
    * at `since` itself, because a quiet registry's last change may be older than the last compaction.
    */
-  async #findChanges(since: number, revision: number): Promise<RegistryChanges | undefined> {
+  async #findChanges(
+    since: number,
+    revision: number,
+    onDamaged: OnDamaged,
+  ): Promise<RegistryChanges | undefined> {
     const key = this.#link.layout.updated;
     const tokens = new Set<Token>();
     const deadline = this.#link.timers.now() + SEARCH_MS_MAX;
@@ -131,7 +139,7 @@ export class EtcdJournal {
       if (result === undefined) return undefined;
       for (const { pairs } of result.ranges) {
         const { modRevision = 0, value = "" } = pairs[0] ?? {};
-        if (modRevision === since) return { tokens, before: this.#getView(next) };
+        if (modRevision === since) return { tokens, before: this.#getView(next, onDamaged) };
         if (modRevision > next) continue;
         // `quorate registry copy` does not list its tokens.
         if (modRevision < since || value === "") return undefined;
@@ -144,11 +152,11 @@ export class EtcdJournal {
     return undefined;
   }
 
-  #getView(revision: number): RegistryView {
+  #getView(revision: number, onDamaged: OnDamaged): RegistryView {
     const link = this.#link;
     const find: RegistryView["find"] = async (token) => {
       const [pair] = (await link.range({ key: link.layout.tokenKey(token), revision })).pairs;
-      return toPublishedOrNothing(getRecordCluster(pair && parseRecord(token, pair.value)));
+      return pair && this.#toPublished({ token, pair, entry: parseEntry(token, pair.value) }, onDamaged);
     };
     return {
       find,

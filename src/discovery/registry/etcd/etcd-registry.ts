@@ -5,15 +5,9 @@ import { LRUCache } from "lru-cache";
 import { nanoid } from "nanoid";
 import type { Logger } from "pino";
 import { planMemory } from "#discovery/config/memory-plan.ts";
-import {
-  getLastCreationIndex,
-  isPermanent,
-  isSealed,
-  type Token,
-  type TokenCluster,
-  type Tombstone,
-} from "#discovery/rules/cluster.ts";
-import { isCluster, type RegistrationPlan } from "#discovery/rules/cluster-rules.ts";
+import { isPermanent, isSealed, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { getCluster, isCluster, toTombstone } from "#discovery/rules/cluster-rules.ts";
+import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { type KeyEvent, type Keyspace, prefixSpan, type RangeQuery } from "#etcd-api/client/keyspace.ts";
 import { must } from "#lib/assert.ts";
@@ -33,8 +27,9 @@ import type {
   StatePage,
   TokenRead,
   Updated,
+  UpdateOptions,
 } from "../registry.ts";
-import { StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
+import { type OnDamaged, StoreError, type StoreStats, UNREACHABLE } from "../store.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { EtcdJournal } from "./etcd-journal.ts";
 import { EtcdUsage } from "./etcd-usage.ts";
@@ -42,13 +37,14 @@ import { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import { PeerClocks } from "./peer-clocks.ts";
 import { getCursorAfterKey, openEvictable, readPage, toStatePage } from "./scan.ts";
-import { StoreLink } from "./store-link.ts";
+import { buildReadTxn, StoreLink } from "./store-link.ts";
 import { Sweep } from "./sweep.ts";
 import { RETRY_MS, SYSTEM_TIMERS, type Timers } from "./timers.ts";
+import { BASE_INDEX, getEntryCluster } from "./token-entry.ts";
 import { EtcdTokenReader, isUnreadable, type TokenVersion } from "./token-reader.ts";
-import { BASE_INDEX, getRecordCluster } from "./token-record.ts";
 import { TokenSwapper } from "./token-swapper.ts";
-import { storeRegistration, TokenWriter } from "./token-writer.ts";
+import { storeDecision, TokenWriter } from "./token-writer.ts";
+import { needsUpgrade, upgradeFormat } from "./upgrade-format.ts";
 
 const PROBE_INTERVAL_MS = 1000;
 /** How long the caches are used after they were last known to be current. They are then dropped. */
@@ -167,8 +163,8 @@ export class EtcdRegistry implements Registry {
 
   async read(token: Token, freshness: Freshness): Promise<TokenRead> {
     const version = await this.#readVersion(token, freshness);
-    const record = this.#reader.requireRecord(version);
-    return { state: record?.state, index: record?.index ?? BASE_INDEX };
+    const entry = this.#reader.requireEntry(token, version);
+    return { state: entry?.state, index: entry?.index ?? BASE_INDEX };
   }
 
   async #readVersion(token: Token, freshness: Freshness): Promise<TokenVersion> {
@@ -179,7 +175,7 @@ export class EtcdRegistry implements Registry {
       return await this.#reader.read(token, freshness === "dns" ? "dns" : "members");
     } catch (error) {
       const last = this.#getCachedCluster(token);
-      const cluster = getRecordCluster(last?.record);
+      const cluster = getEntryCluster(last?.entry);
       if (last === undefined || cluster === undefined || !isSealed(cluster)) throw error;
       return last;
     }
@@ -187,7 +183,7 @@ export class EtcdRegistry implements Registry {
 
   #getCachedCluster(token: Token): TokenVersion | undefined {
     const version = this.#isTooStale ? undefined : this.#reader.getCached(token);
-    return getRecordCluster(version?.record) === undefined ? undefined : version;
+    return getEntryCluster(version?.entry) === undefined ? undefined : version;
   }
 
   get #isTooStale(): boolean {
@@ -224,8 +220,10 @@ export class EtcdRegistry implements Registry {
     }
   }
 
-  readVersion(): Promise<RegistryVersion> {
-    return must(this.#journal, () => "a zone transfer from a registry without a journal").readVersion();
+  readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
+    return must(this.#journal, () => "a zone transfer from a registry without a journal").readVersion(
+      onDamaged,
+    );
   }
 
   async readPage({ cursor }: TokenQuery): Promise<ClusterPage> {
@@ -235,9 +233,9 @@ export class EtcdRegistry implements Registry {
 
   async scan(cursor: string | undefined): Promise<StatePage> {
     const { tokens, next } = await readPage(this.#link.range, this.#link.layout, this.usage.bytes, cursor);
-    const versions = tokens.map(({ token, record, pair }) => ({
+    const versions = tokens.map(({ token, entry, pair }) => ({
       token,
-      record,
+      entry,
       modRevision: pair.modRevision,
     }));
     return toStatePage(this.#link, versions, next);
@@ -254,43 +252,33 @@ export class EtcdRegistry implements Registry {
 
   // ---- writing
 
-  async insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster> {
-    const cluster = build(BASE_INDEX + 1);
+  update<T>(token: Token, decide: Decide<T>, { isNew, stopping }: UpdateOptions = {}): Promise<Updated<T>> {
+    if (isNew === true) return this.#insert(token, decide);
+    return storeDecision(this.#writer, this.#link.logger, token, decide, stopping);
+  }
+
+  async #insert<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
+    const decision = decide(undefined, BASE_INDEX + 1);
     this.#link.checkUp();
-    const create: Decide<TokenCluster> = (state) => {
-      if (state !== undefined)
-        throw this.#link.createError("registry_corrupt", "a new token already exists", {
-          advice: "try again",
-        });
-      return { result: cluster, states: [cluster], events: getLastCreationIndex(cluster) - BASE_INDEX };
-    };
     try {
-      return (await this.#writer.update(cluster.token, create, true)).result;
+      return await this.#writer.update(
+        token,
+        (state, next) => (state ? decide(state, next) : decision),
+        true,
+      );
     } catch (error) {
+      const cluster = hasCode(error, "registry_uncertain") ? getCluster(decision.states?.at(-1)) : undefined;
       // A token with an idempotency key is not abandoned, because the client's retry will get it.
-      const isLost = cluster.idempotencyHash === undefined && hasCode(error, "registry_uncertain");
-      if (isPermanent(cluster) && isLost) this.#abandoned.push(cluster);
+      if (cluster && isPermanent(cluster) && cluster.idempotencyHash === undefined)
+        this.#abandoned.push(cluster);
       throw error;
     }
   }
 
-  update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    return this.#writer.update(token, decide);
-  }
-
-  register(
-    token: Token,
-    decide: Decide<RegistrationPlan>,
-    stopping: AbortSignal,
-  ): Promise<Updated<RegistrationPlan>> {
-    return storeRegistration(this.#writer, this.#link.logger, token, decide, stopping);
-  }
-
   #deleteAbandoned(): void {
     for (const cluster of this.#abandoned.splice(0)) {
-      const { token, createdAt: at, createdFrom } = cluster;
-      const tombstone: Tombstone = { token, reason: "deleted", at, forgetAt: at + ABANDONED_MS, createdFrom };
-      this.update(token, () => ({ result: undefined, states: [tombstone], events: 1 })).catch(() =>
+      const tombstone = toTombstone(cluster, "deleted", cluster.createdAt, ABANDONED_MS);
+      this.update(cluster.token, () => ({ result: undefined, states: [tombstone], events: 1 })).catch(() =>
         this.#abandoned.push(cluster),
       );
     }
@@ -315,16 +303,19 @@ export class EtcdRegistry implements Registry {
     const reader = this.#reader;
     const old = reader.decode(token, event.previous, event.modRevision - 1);
     const current = reader.decode(token, event.type === "put" ? event : undefined, event.modRevision);
-    const before = getRecordCluster(old.record);
-    const after = getRecordCluster(current.record);
+    const before = getEntryCluster(old.entry);
+    const after = getEntryCluster(current.entry);
     const isUnused =
-      after?.kind === "minted" && current.record?.index === after.createdIndex && event.isCreation;
+      event.isCreation &&
+      isMintedToken(token) &&
+      after !== undefined &&
+      current.entry?.index === after.createdIndex;
     if (!isUnused) reader.remember(token, current);
     // A compaction can remove the previous value before etcd sends the event. The next probe then resynchronises.
-    if (isUnreadable(current) || (old.record === undefined && !event.isCreation)) return this.#feed.stop();
+    if (isUnreadable(current) || (old.entry === undefined && !event.isCreation)) return this.#feed.stop();
     this.usage.recordChange(event.modRevision, old, current);
-    if (before?.domain !== after?.domain) this.#domains.clear();
-    const index = current.record?.index ?? (old.record?.index ?? BASE_INDEX) + 1;
+    if (before?.settings.domain !== after?.settings.domain) this.#domains.clear();
+    const index = current.entry?.index ?? (old.entry?.index ?? BASE_INDEX) + 1;
     const isSameCluster = before?.createdIndex === after?.createdIndex;
     if (before !== undefined && !isSameCluster)
       this.listeners.notifyChange({ token, before, after: undefined }, index);
@@ -338,14 +329,14 @@ export class EtcdRegistry implements Registry {
     const startedAt = timers.now();
     const published = this.index;
     const { ranges, revision } = await this.#link.probe(
-      [layout.meta, layout.updated].map((key) => ({ key })),
+      buildReadTxn([{ key: layout.meta }, { key: layout.updated }]),
     );
     // Wait one turn, as the feed does, so that requests that have just read a token can subscribe first.
     await timers.nextTurn();
     if (this.#isClosed) return;
     const [meta, updated] = ranges.map(({ pairs }) => pairs[0]);
     const { serialBase } = parseMeta(meta);
-    if (this.usage.olderDataError !== undefined) throw this.usage.olderDataError;
+    if (needsUpgrade(parseMeta(meta))) return upgradeFormat(this.#link).then(() => this.#probe());
     const position = updated?.modRevision ?? 0;
     // Also detect a restore by the serial. The cluster's revision may not have decreased, because of `--bump-revision`
     // or the writes of other applications.
@@ -368,10 +359,6 @@ export class EtcdRegistry implements Registry {
 
   #scheduleProbe(ms: number): void {
     if (this.#isClosed) return;
-    if (this.#isTooStale && this.#feed.isRunning) {
-      this.#feed.stop();
-      this.#dropCaches(0);
-    }
     this.#cancelProbe = this.#link.timers.after(ms, () => {
       this.#probe().then(
         () => this.#scheduleProbe(PROBE_INTERVAL_MS),
@@ -384,6 +371,12 @@ export class EtcdRegistry implements Registry {
     if (this.#isClosed) return;
     if (error instanceof StoreError) this.#link.recordProbeFailure(error);
     else logBug(this.#link.logger, "probe of the registry", error);
+    // Front ends of a newer version keep changing the tokens, so the caches would soon give wrong answers.
+    if (Number.isFinite(this.#currentAt) && (this.#isTooStale || hasCode(error, "registry_newer"))) {
+      this.#feed.stop();
+      this.#dropCaches(0);
+      this.#currentAt = Number.NEGATIVE_INFINITY;
+    }
     this.#scheduleProbe(hasCode(error, UNREACHABLE) ? RETRY_MS : PROBE_INTERVAL_MS);
   }
 

@@ -1,13 +1,15 @@
 /** The usage of a registry in etcd. A front end counts the tokens after its start, and then follows the watch. */
+
+import { isSealed } from "#discovery/rules/cluster.ts";
 import { computeFootprint } from "#discovery/rules/footprint.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
-import { StoreError, type StoreStats } from "../store.ts";
+import type { StoreStats } from "../store.ts";
 import { HealthTally, type History, NetworkSums, predictHealth, type Space, type Usage } from "../usage.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { scanTokens } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
+import { getEntryCluster } from "./token-entry.ts";
 import type { TokenVersion } from "./token-reader.ts";
-import { getRecordCluster } from "./token-record.ts";
 
 const CALL_TIMEOUT_MS = 2000;
 /** How long `stats` waits for a count: half of Prometheus's timeout. After that, it returns the figures so far. */
@@ -25,8 +27,6 @@ export class EtcdUsage implements Usage, History {
   isCounting = true;
   readonly history: History = this;
   problem: string | undefined;
-  /** Set if the count has found data that this version rejects. The front end is then unavailable until its restart. */
-  olderDataError: StoreError | undefined;
   readonly #link: StoreLink;
   readonly #clocks: PeerClocks;
   /** A revision that was not compacted when last tried, and since when it has been tried. */
@@ -81,15 +81,15 @@ export class EtcdUsage implements Usage, History {
     this.#count(before, -1);
   }
 
-  #count({ record, bytes }: Pick<TokenVersion, "record" | "bytes">, sign: 1 | -1): void {
-    const cluster = getRecordCluster(record);
+  #count({ entry, bytes }: Pick<TokenVersion, "entry" | "bytes">, sign: 1 | -1): void {
+    const cluster = getEntryCluster(entry);
     const stats = this.#stats;
-    const footprint = record && computeFootprint(record.state);
+    const footprint = entry && computeFootprint(entry.state);
     if (footprint !== undefined) this.sums.add(footprint.network, footprint, sign);
     this.health.add(predictHealth(cluster), sign);
     this.#stats = {
       clusters: stats.clusters + (cluster === undefined ? 0 : sign),
-      complete: stats.complete + (cluster?.sealedIndex === undefined ? 0 : sign),
+      complete: stats.complete + (cluster !== undefined && isSealed(cluster) ? sign : 0),
       members: stats.members + sign * (cluster?.members.length ?? 0),
       bytes: stats.bytes + sign * bytes,
     };
@@ -120,16 +120,12 @@ export class EtcdUsage implements Usage, History {
     this.#stats = NO_TOKENS;
     this.#countedAt = revision;
     try {
-      for await (const { record, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
+      for await (const { entry, pair } of scanTokens(this.#link.range, this.#link.layout, revision)) {
         if (this.sums !== sums) return;
-        this.#count({ record, bytes: pair.value.length }, 1);
+        this.#count({ entry, bytes: pair.value.length }, 1);
       }
       if (this.sums === sums) this.isCounting = this.#countedAt === undefined;
-    } catch (error) {
-      if (error instanceof StoreError && error.code === "registry_older") {
-        this.olderDataError = error;
-        this.#link.recordProbeFailure(error);
-      }
+    } catch {
       if (this.sums === sums) this.reset();
     }
   }

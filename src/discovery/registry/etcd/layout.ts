@@ -1,11 +1,12 @@
 /** The keys of a registry below its prefix. docs/internals/registry.md explains the design. */
 
-import type { Token } from "#discovery/rules/cluster.ts";
+import { getExpiry, type Token } from "#discovery/rules/cluster.ts";
 import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
 import { type KeySpan, type KeyspacePair, prefixSpan, type TxnOperation } from "#etcd-api/client/keyspace.ts";
 import { reverseLabels } from "../sqlite/sqlite-rows.ts";
-import type { TokenRecord } from "./token-record.ts";
+import type { TokenEntry } from "./token-entry.ts";
 
 /** Clusters are listed by the time at which they expire, and tombstones by the time at which they are forgotten. */
 export type Schedule = "expire" | "forget";
@@ -70,6 +71,14 @@ export class Layout {
     return (token !== undefined && tokenToKey(token) === name ? token : name) as Token;
   }
 
+  /** Tells the operator where a token's value is. A custom token is its own key, and a secret, so its revision stands in. */
+  describePlace(token: Token, { modRevision }: { readonly modRevision: number }): string {
+    const key = tokenToKey(token);
+    // `parseToken` returns the key itself if the value is too damaged to name its token.
+    const hash = token.endsWith("/") ? "" : `hash ${hashToken(token)}, `;
+    return hash + (key.endsWith("/") ? `key tokens/${key}` : `revision ${modRevision}`);
+  }
+
   domainKey(domain: string): string {
     return `${this.prefix}domains/${reverseLabels(domain)}`;
   }
@@ -88,18 +97,20 @@ export class Layout {
     if (state === undefined) return [];
     const byKey = state.idempotencyHash === undefined ? [] : [this.idempotencyKey(state.idempotencyHash)];
     if (!isCluster(state)) return [...byKey, this.dueKey("forget", state.forgetAt) + state.token];
+    const { domain } = state.settings;
+    const expiresAt = getExpiry(state);
     return [
       ...byKey,
-      ...(state.domain === undefined ? [] : [this.domainKey(state.domain)]),
-      ...(state.expiresAt === undefined ? [] : [this.dueKey("expire", state.expiresAt) + state.token]),
+      ...(domain === undefined ? [] : [this.domainKey(domain)]),
+      ...(expiresAt === undefined ? [] : [this.dueKey("expire", expiresAt) + state.token]),
     ];
   }
 
   /** Returns the writes that replace a token's record and its pointers. The record's own write comes first. */
   buildOperations(
     token: Token,
-    before: TokenRecord | undefined,
-    after: TokenRecord | undefined,
+    before: TokenEntry | undefined,
+    after: TokenEntry | undefined,
   ): TxnOperation[] {
     const old = this.listPointers(before?.state);
     const wanted = this.listPointers(after?.state);

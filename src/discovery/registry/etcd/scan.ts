@@ -11,13 +11,12 @@ import type {
   TxnCondition,
   TxnOperation,
 } from "#etcd-api/client/keyspace.ts";
-import { rejectOlderToken } from "../older-data.ts";
 import type { ReadEvictable, StatePage } from "../registry.ts";
 import type { Layout } from "./layout.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
+import { parseEntry, type TokenEntry } from "./token-entry.ts";
 import type { EtcdTokenReader } from "./token-reader.ts";
-import { isOlderToken, parseRecord, type TokenRecord } from "./token-record.ts";
 
 const PAGE_TOKENS = 200;
 /**
@@ -35,13 +34,12 @@ export interface ScannedToken {
   readonly token: Token;
   readonly pair: KeyspacePair;
   /** Undefined if the value is unreadable. */
-  readonly record: TokenRecord | undefined;
+  readonly entry: TokenEntry | undefined;
 }
 
 /**
  * Yields all tokens at one revision. The scan fails if that revision is compacted meanwhile.
  * @param at The revision to read, or 0 for the current one.
- * @throws StoreError registry_older, so that no copy or zone transfer silently lacks a token.
  */
 export async function* scanTokens(
   range: (query: RangeQuery) => Promise<RangeResult>,
@@ -56,12 +54,7 @@ export async function* scanTokens(
   for (const end of [...ends, tokens.end]) {
     while (key !== end) {
       const { pairs, more } = await readSome(range, { key, end, revision });
-      for (const pair of pairs) {
-        const token = layout.parseToken(pair);
-        const record = parseRecord(token, pair.value);
-        if (record === undefined && isOlderToken(pair.value)) rejectOlderToken(layout.prefix, token);
-        yield { token, pair, record };
-      }
+      for (const pair of pairs) yield parsePair(layout, pair);
       key = more ? `${pairs.at(-1)?.key}\0` : end;
     }
   }
@@ -85,12 +78,14 @@ export async function readPage(
   const { pairs, more } = await readSome(range, { key: tokens.key + first, end });
   const last = more ? pairs.at(-1) : undefined;
   return {
-    tokens: pairs.map((pair) => {
-      const token = layout.parseToken(pair);
-      return { token, pair, record: parseRecord(token, pair.value) };
-    }),
+    tokens: pairs.map((pair) => parsePair(layout, pair)),
     next: last === undefined ? spanEnd && `/${spanEnd}` : getCursorAfterKey(layout, last.key),
   };
+}
+
+function parsePair(layout: Layout, pair: KeyspacePair): ScannedToken {
+  const token = layout.parseToken(pair);
+  return { token, pair, entry: parseEntry(token, pair.value) };
 }
 
 /** See `Registry.openEvictable`. etcd has no index by network, so this reads all tokens once, and keeps only names. */
@@ -102,10 +97,10 @@ export async function openEvictable(
   stopping: AbortSignal,
 ): Promise<ReadEvictable> {
   const queues = new Map([...networks].map((network) => [network, [] as { token: Token; at: number }[]]));
-  for await (const { record } of scanTokens(link.range, link.layout)) {
+  for await (const { entry } of scanTokens(link.range, link.layout)) {
     if (stopping.aborted) break;
-    if (record === undefined) continue;
-    const { state } = record;
+    if (entry === undefined) continue;
+    const { state } = entry;
     const { network, protectedUntil } = computeFootprint(state);
     // A tombstone does not say when its token was created, so it goes first.
     const at = isCluster(state) ? state.createdAt : 0;
@@ -126,12 +121,12 @@ export function toStatePage(
 ): StatePage {
   const forget: StatePage["forget"] = async (tombstones) => {
     const stored = tombstones.flatMap((tombstone) => {
-      const found = versions.find(({ record }) => record?.state === tombstone);
+      const found = versions.find(({ entry }) => entry?.state === tombstone);
       return found === undefined ? [] : [{ ...found, tombstone }];
     });
     return (await forgetTombstones(link, stored)).map(({ tombstone }) => tombstone);
   };
-  return { states: versions.flatMap(({ record }) => record?.state ?? []), next, forget };
+  return { states: versions.flatMap(({ entry }) => entry?.state ?? []), next, forget };
 }
 
 function readSome(
@@ -156,7 +151,7 @@ const BATCH_TOKENS = 100;
 
 interface StoredTombstone {
   readonly token: Token;
-  readonly record: TokenRecord | undefined;
+  readonly entry: TokenEntry | undefined;
   readonly modRevision: number;
 }
 
@@ -166,8 +161,8 @@ export async function forgetTombstones<T extends StoredTombstone>(
   tombstones: readonly T[],
   guards: readonly TxnCondition[] = [],
 ): Promise<T[]> {
-  const indexes = tombstones.flatMap(({ token, record }) =>
-    isMintedToken(token) ? [] : (record?.index ?? []),
+  const indexes = tombstones.flatMap(({ token, entry }) =>
+    isMintedToken(token) ? [] : (entry?.index ?? []),
   );
   if (indexes.length > 0)
     await link.modify(link.layout.meta, (pair) => {
@@ -178,10 +173,10 @@ export async function forgetTombstones<T extends StoredTombstone>(
   for (let start = 0; start < tombstones.length; start += BATCH_TOKENS) {
     const batch = tombstones.slice(start, start + BATCH_TOKENS);
     const success = batch.map(
-      ({ token, record, modRevision }): TxnOperation => ({
+      ({ token, entry, modRevision }): TxnOperation => ({
         type: "txn",
         compare: [{ key: link.layout.tokenKey(token), modRevision }],
-        success: link.layout.buildOperations(token, record, undefined),
+        success: link.layout.buildOperations(token, entry, undefined),
       }),
     );
     const { nested } = await link.write({ compare: guards, success });

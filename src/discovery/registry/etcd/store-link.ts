@@ -126,9 +126,9 @@ export class StoreLink {
     }
   }
 
-  /** Reads even during an outage. Report the outcome with `recordProbeSuccess` or `recordProbeFailure`. */
-  probe(queries: readonly RangeQuery[]): Promise<TxnResult> {
-    return this.#measure("probe", this.keyspace.txn(buildReadTxn(queries), PROBE_TIMEOUT_MS));
+  /** Works even during an outage. Report the outcome with `recordProbeSuccess` or `recordProbeFailure`. */
+  probe(txn: Txn): Promise<TxnResult> {
+    return this.#measure("probe", this.keyspace.txn(txn, PROBE_TIMEOUT_MS));
   }
 
   recordProbeSuccess(): void {
@@ -136,6 +136,7 @@ export class StoreLink {
     if (this.#outage === undefined) return;
     const outageMs = Math.round(this.timers.now() - this.#outage.since);
     this.#outage = undefined;
+    if (this.#logged.size === 0) return;
     this.#logged.clear();
     this.logger.info({ "outage-ms": outageMs }, "the registry's etcd cluster is reachable again");
   }
@@ -146,9 +147,14 @@ export class StoreLink {
     const failures = error.cause instanceof EtcdError ? listFailures(error.cause) : [];
     const kind = failures.some((each) => each instanceof OtherClusterError) ? "other_cluster" : error.code;
     const message =
-      kind === "registry_older" ? "cannot use the registry" : "the registry's etcd cluster is unreachable";
+      kind === "registry_newer" ? "cannot use the registry" : "the registry's etcd cluster is unreachable";
     if (!this.#logged.has(kind)) this.logger.error({ error: reason }, message);
     this.#logged.add(kind);
+    this.suspend(error);
+  }
+
+  /** Starts an outage, in which calls fail with this error. */
+  suspend(error: StoreError): void {
     this.#outage = { since: this.#outage?.since ?? this.timers.now(), error };
     this.metrics.up.set(0);
   }
@@ -197,7 +203,7 @@ export function isUncertain(error: unknown): boolean {
   return error instanceof StoreError && error.cause instanceof EtcdError && error.cause.outcome === "unknown";
 }
 
-function buildReadTxn(queries: readonly RangeQuery[]): Txn {
+export function buildReadTxn(queries: readonly RangeQuery[]): Txn {
   return { compare: [], success: queries.map((query) => ({ type: "range", ...query })) };
 }
 

@@ -7,8 +7,8 @@ import type { Schedule } from "./layout.ts";
 import type { PeerClocks } from "./peer-clocks.ts";
 import { forgetTombstones } from "./scan.ts";
 import type { StoreLink } from "./store-link.ts";
+import { getEntryCluster } from "./token-entry.ts";
 import { type EtcdTokenReader, isUnreadable, type TokenVersion } from "./token-reader.ts";
-import { getRecordCluster } from "./token-record.ts";
 
 /** etcd counts all due keys for each page, so pages are as large as a front end can decode in a few milliseconds. */
 const PAGE_KEYS = 1000;
@@ -36,9 +36,7 @@ export class Sweep implements ExpiredTokens {
   }
 
   async listExpired(now: number, limit: number): Promise<readonly TokenCluster[]> {
-    return (await this.#listDue("expire", now, limit)).flatMap(
-      ({ record }) => getRecordCluster(record) ?? [],
-    );
+    return (await this.#listDue("expire", now, limit)).flatMap(({ entry }) => getEntryCluster(entry) ?? []);
   }
 
   async forget(now: number, limit: number): Promise<number> {
@@ -69,7 +67,7 @@ export class Sweep implements ExpiredTokens {
     const link = this.#link;
     const token = value as Token;
     const version = await this.#reader.read(token);
-    if (link.layout.listPointers(version.record?.state).includes(key)) return [{ ...version, token }];
+    if (link.layout.listPointers(version.entry?.state).includes(key)) return [{ ...version, token }];
     if (!isUnreadable(version))
       await link.write({ compare: [{ key, modRevision }], success: [{ type: "delete", key }] });
     return [];

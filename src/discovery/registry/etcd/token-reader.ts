@@ -3,9 +3,10 @@ import { LRUCache } from "lru-cache";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import type { KeyspacePair, RangeQuery, RangeResult } from "#etcd-api/client/keyspace.ts";
+import { createDamageError } from "../store.ts";
 import { Batcher } from "./batcher.ts";
 import type { StoreLink } from "./store-link.ts";
-import { parseRecord, type TokenRecord } from "./token-record.ts";
+import { parseEntry, type TokenEntry } from "./token-entry.ts";
 
 const ENTRY_BYTES = 600;
 
@@ -15,7 +16,7 @@ export interface TokenVersion {
   /** 0 if the key does not exist. */
   readonly modRevision: number;
   /** Undefined if the key does not exist or its value is unreadable. */
-  readonly record: TokenRecord | undefined;
+  readonly entry: TokenEntry | undefined;
   /** The length of the value. */
   readonly bytes: number;
 }
@@ -128,11 +129,11 @@ export class EtcdTokenReader {
     pair: Pick<KeyspacePair, "modRevision" | "value"> | undefined,
     revision: number,
   ): TokenVersion {
-    if (pair === undefined) return { revision, modRevision: 0, record: undefined, bytes: 0 };
+    if (pair === undefined) return { revision, modRevision: 0, entry: undefined, bytes: 0 };
     const { modRevision, value } = pair;
     const cached = this.getCached(token);
     const known = cached?.modRevision === modRevision ? cached : undefined;
-    return { revision, modRevision, record: known?.record ?? parseRecord(token, value), bytes: value.length };
+    return { revision, modRevision, entry: known?.entry ?? parseEntry(token, value), bytes: value.length };
   }
 
   /** Caches a version, and returns the newest known version, which may be newer than the given one. */
@@ -143,8 +144,8 @@ export class EtcdTokenReader {
     const pin = this.#pinned.get(token);
     if (pin !== undefined) pin.newest = version;
     // Unknown tokens are not cached, or random requests could evict real clusters.
-    if (version.record === undefined) this.#cache.delete(token);
-    else this.#cache.set(version.record.state.token, version);
+    if (version.entry === undefined) this.#cache.delete(token);
+    else this.#cache.set(version.entry.state.token, version);
     return version;
   }
 
@@ -156,20 +157,17 @@ export class EtcdTokenReader {
   }
 
   /**
-   * Returns a version's record, or undefined if the key does not exist.
-   * @throws StoreError registry_corrupt if the value is unreadable.
+   * Returns a version's entry, or undefined if the key does not exist.
+   * @throws StoreError record_damaged if the value is unreadable.
    */
-  requireRecord(version: TokenVersion): TokenRecord | undefined {
-    if (!isUnreadable(version)) return version.record;
-    throw this.#link.createError(
-      "registry_corrupt",
-      `the token's value at revision ${version.modRevision} is damaged or from a newer version`,
-      { advice: "upgrade quorate or use a new token" },
-    );
+  requireEntry(token: Token, version: TokenVersion): TokenEntry | undefined {
+    if (!isUnreadable(version)) return version.entry;
+    const { layout } = this.#link;
+    throw createDamageError(layout.prefix, layout.describePlace(token, version));
   }
 }
 
 /** Whether the key exists, but its value is damaged or has a newer format. */
-export function isUnreadable({ modRevision, record }: TokenVersion): boolean {
-  return modRevision !== 0 && record === undefined;
+export function isUnreadable({ modRevision, entry }: TokenVersion): boolean {
+  return modRevision !== 0 && entry === undefined;
 }

@@ -1,7 +1,7 @@
 /** Replaces a token's record with compare-and-swap, and finds out whether that happened even if the response is lost. */
 
 import type { Token } from "#discovery/rules/cluster.ts";
-import { rejectTakenDomain } from "#discovery/rules/cluster-rules.ts";
+import { rejectTakenDomain } from "#discovery/rules/create-cluster.ts";
 import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
 import type { Txn, TxnCondition, TxnOperation, TxnResult } from "#etcd-api/client/keyspace.ts";
 import { hasCode, toError } from "#lib/errors.ts";
@@ -10,8 +10,8 @@ import { BATCH_BYTES_MAX, Batcher } from "./batcher.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { isUncertain, type StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
+import { FORMAT, getEntryCluster, type TokenEntry } from "./token-entry.ts";
 import type { EtcdTokenReader, TokenVersion } from "./token-reader.ts";
-import { FORMAT, getRecordCluster, type TokenRecord } from "./token-record.ts";
 
 /** A record lists the last write of at most this many front ends. Beyond that, the oldest entry is dropped. */
 const WRITERS_MAX = 32;
@@ -21,7 +21,7 @@ const BATCHES_IN_FLIGHT_MAX = 2;
 export interface Swap {
   readonly token: Token;
   readonly base: TokenVersion;
-  readonly next: Pick<TokenRecord, "state" | "index">;
+  readonly next: Pick<TokenEntry, "state" | "index">;
   /** Further conditions on which `next` was decided. */
   readonly guards: readonly TxnCondition[];
   /** Whether a request still waits for the outcome. */
@@ -71,25 +71,25 @@ export class TokenSwapper {
     const { token, base, next } = swap;
     this.#writes++;
     const write = this.#writer + this.#writes;
-    const others = base.record?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
-    const record: TokenRecord = {
-      ...(base.record ?? { isHashed: true, hasRightExpiry: true }),
+    const others = base.entry?.writes.filter((other) => !other.startsWith(this.#writer)) ?? [];
+    const entry: TokenEntry = {
+      ...base.entry,
       format: FORMAT,
       ...next,
       writes: [...others, write].slice(-WRITERS_MAX),
     };
-    const { txn, value, weight, claim, hash } = this.#prepare(swap, record);
+    const { txn, value, weight, claim, hash } = this.#prepare(swap, entry);
     const { result, wasRepeated } = await (hash === undefined
       ? this.#send(swap, txn, weight)
       : this.#sendWithHash(swap, txn, weight, hash));
     const { succeeded, revision, ranges } = result;
     // New tokens are not cached, so that a flood of them does not evict the clusters in use.
-    if (succeeded && base.record === undefined) return undefined;
+    if (succeeded && base.entry === undefined) return undefined;
     const pair = succeeded ? { modRevision: revision, value } : ranges[0]?.pairs[0];
     const current = this.#reader.decode(token, pair, revision);
     // The watch has usually cached this version already.
-    if (base.record !== undefined) this.#reader.remember(token, current);
-    if (succeeded || current.record?.writes.includes(write) === true) return undefined;
+    if (base.entry !== undefined) this.#reader.remember(token, current);
+    if (succeeded || current.entry?.writes.includes(write) === true) return undefined;
     if (wasRepeated && !wasNeverApplied(base, current)) throw this.createUncertainError();
     if (result.error !== undefined) throw result.error;
     if (current.modRevision === base.modRevision) {
@@ -110,19 +110,19 @@ export class TokenSwapper {
 
   #prepare(
     { token, base, guards }: Swap,
-    record: TokenRecord,
+    entry: TokenEntry,
   ): { txn: Txn; value: string; weight: number; claim: string | undefined; hash: string | undefined } {
     const { layout } = this.#link;
-    const before = getRecordCluster(base.record);
-    const after = getRecordCluster(record);
-    const success = layout.buildOperations(token, base.record, record);
+    const before = getEntryCluster(base.entry);
+    const after = getEntryCluster(entry);
+    const success = layout.buildOperations(token, base.entry, entry);
     const value = success[0]?.type === "put" ? success[0].value : "";
     const valueBytes = Buffer.byteLength(value);
-    const movesDomain = before?.domain !== after?.domain;
-    const claim = movesDomain ? after?.domain : undefined;
+    const movesDomain = before?.settings.domain !== after?.settings.domain;
+    const claim = movesDomain ? after?.settings.domain : undefined;
     const compare = [{ key: layout.tokenKey(token), modRevision: base.modRevision }];
     if (claim !== undefined) compare.push({ key: layout.domainKey(claim), modRevision: 0 });
-    const hash = base.record === undefined ? after?.idempotencyHash : undefined;
+    const hash = base.entry === undefined ? after?.idempotencyHash : undefined;
     if (hash !== undefined) compare.push({ key: layout.idempotencyKey(hash), modRevision: 0 });
     const failure = compare.map(({ key }): TxnOperation => ({ type: "range", key }));
     // etcd rejects a transaction that writes one key twice, so a change to a domain gets a batch of its own.
@@ -195,11 +195,11 @@ function wasNeverApplied(base: TokenVersion, current: TokenVersion): boolean {
   // free.
   if (current.modRevision === base.modRevision) return false;
   // A deleted token may have been forgotten since, together with its list of writes.
-  const before = getRecordCluster(base.record);
-  if (before !== undefined && before.createdIndex !== getRecordCluster(current.record)?.createdIndex)
+  const before = getEntryCluster(base.entry);
+  if (before !== undefined && before.createdIndex !== getEntryCluster(current.entry)?.createdIndex)
     return false;
   // The oldest entries are dropped first. As long as an entry from before the write remains, the write's own entry
   // cannot have been dropped.
-  const writes = current.record?.writes ?? [];
-  return writes.length < WRITERS_MAX || writes.some((write) => base.record?.writes.includes(write));
+  const writes = current.entry?.writes ?? [];
+  return writes.length < WRITERS_MAX || writes.some((write) => base.entry?.writes.includes(write));
 }

@@ -4,14 +4,8 @@
  */
 
 import type { Logger } from "pino";
-import type { Token } from "#discovery/rules/cluster.ts";
-import {
-  isCluster,
-  markResponseLost,
-  markResponseSent,
-  type RegistrationPlan,
-  type StoredTokenState,
-} from "#discovery/rules/cluster-rules.ts";
+import type { Token, TokenMember } from "#discovery/rules/cluster.ts";
+import { markResponseLost, markResponseSent, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { isMintedToken } from "#discovery/rules/domain-name.ts";
 import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TxnCondition } from "#etcd-api/client/keyspace.ts";
@@ -21,13 +15,13 @@ import { isOutage, UNREACHABLE } from "../store.ts";
 import { parseMeta } from "./meta.ts";
 import type { StoreLink } from "./store-link.ts";
 import { backOff } from "./timers.ts";
+import { BASE_INDEX } from "./token-entry.ts";
 import type { EtcdTokenReader, TokenVersion } from "./token-reader.ts";
-import { BASE_INDEX } from "./token-record.ts";
 import type { TokenSwapper } from "./token-swapper.ts";
 
 /** An etcd member waits 5 s for the response to its registration, and must get the reason for a failure before then. */
 const UPDATE_TIMEOUT_MS = 4500;
-const ABSENT: TokenVersion = { revision: 0, modRevision: 0, record: undefined, bytes: 0 };
+const ABSENT: TokenVersion = { revision: 0, modRevision: 0, entry: undefined, bytes: 0 };
 
 interface PendingUpdate {
   /** Runs the decision. Its result is a function that resolves the request. */
@@ -106,7 +100,7 @@ export class TokenWriter {
     updates: readonly PendingUpdate[],
     guess: TokenVersion | undefined,
   ): Promise<void> {
-    let base = guess?.record !== undefined || guess === ABSENT ? guess : undefined;
+    let base = guess?.entry !== undefined || guess === ABSENT ? guess : undefined;
     let isCurrent = base === undefined || base === ABSENT;
     while (updates.some(isWanted)) {
       try {
@@ -134,11 +128,11 @@ export class TokenWriter {
     base: TokenVersion,
     isCurrent: boolean,
   ): Promise<TokenVersion | undefined> {
-    const record = this.#reader.requireRecord(base);
-    const floor = record === undefined && !isMintedToken(token) ? await this.#readFloor() : undefined;
-    const lastIndex = record?.index ?? floor?.index ?? BASE_INDEX;
-    const { state, index, answers } = decideAll(updates.filter(isWanted), record?.state, lastIndex);
-    if (state !== undefined && state !== record?.state) {
+    const entry = this.#reader.requireEntry(token, base);
+    const floor = entry === undefined && !isMintedToken(token) ? await this.#readFloor() : undefined;
+    const lastIndex = entry?.index ?? floor?.index ?? BASE_INDEX;
+    const { state, index, answers } = decideAll(updates.filter(isWanted), entry?.state, lastIndex);
+    if (state !== undefined && state !== entry?.state) {
       const guards = floor === undefined ? [] : [floor.guard];
       setPhase(updates, "swapping");
       const conflict = await this.#swapper
@@ -202,46 +196,43 @@ function decideAll(
 // response, but a front end can die between the commit and that response. The first write therefore marks the response
 // as lost, which lets the member retry at another front end. The second write marks it as sent once it is on its way.
 
-/** Resolves after the first write. The parameters are those of `Registry.register`. */
-export async function storeRegistration(
+/** Runs any decision, and resolves after its first write. The parameters are those of `Registry.update`. */
+export async function storeDecision<T>(
   writer: TokenWriter,
   logger: Logger,
   token: Token,
-  decide: Decide<RegistrationPlan>,
-  stopping: AbortSignal,
-): Promise<Updated<RegistrationPlan>> {
-  const { result, index } = await writer.update(token, (state, nextIndex) =>
+  decide: Decide<T>,
+  stopping?: AbortSignal,
+): Promise<Updated<T>> {
+  const updated = await writer.update(token, (state, nextIndex) =>
     withResponseLost(decide(state, nextIndex)),
   );
-  const { plan, needsCorrection } = result;
+  const { result, marked } = updated.result;
   // Skip the correction during shutdown, when a response can be lost without anybody reporting it.
-  if (needsCorrection && !stopping.aborted) {
-    writer.update(token, decideResponseSent(plan)).catch((error: unknown) => {
+  if (marked !== undefined && stopping?.aborted !== true) {
+    writer.update(token, decideResponseSent(marked)).catch((error: unknown) => {
       if (isOutage(error)) return;
-      const fields = { token: hashToken(token), id: plan.member.id, error };
+      const fields = { token: hashToken(token), id: marked.id, error };
       logger.warn(fields, "could not record whether a response was delivered");
     });
   }
-  return { result: plan, index };
+  return { result, index: updated.index };
 }
 
-/**
- * Marks the response as lost in a decision. The decision stays unchanged if it stores nothing, or if it registers a
- * proxy or a v2 founder, which may retry anyway.
- */
-function withResponseLost(
-  decision: Decision<RegistrationPlan>,
-): Decision<{ plan: RegistrationPlan; needsCorrection: boolean }> {
-  const { result: plan, states = [] } = decision;
-  const { id, createdIndex } = plan.member;
-  const lost = states.length === 0 ? undefined : markResponseLost(plan.cluster, id, createdIndex);
-  const result = { plan, needsCorrection: lost !== undefined };
-  return { ...decision, result, states: lost === undefined ? states : [lost] };
+/** Marks the response as lost if the decision stores a v3 founder. A proxy or a v2 founder may retry anyway. */
+function withResponseLost<T>({
+  result,
+  states = [],
+  events = 0,
+  registered,
+}: Decision<T>): Decision<{ result: T; marked: TokenMember | undefined }> {
+  const lost = registered && markResponseLost(states.at(-1), registered.id, registered.createdIndex);
+  return { result: { result, marked: lost && registered }, states: lost ? [lost] : states, events };
 }
 
-function decideResponseSent({ member }: RegistrationPlan): Decide<undefined> {
+function decideResponseSent({ id, createdIndex }: TokenMember): Decide<undefined> {
   return (state) => {
-    const sent = isCluster(state) ? markResponseSent(state, member.id, member.createdIndex) : undefined;
+    const sent = markResponseSent(state, id, createdIndex);
     return { result: undefined, states: sent === undefined ? [] : [sent] };
   };
 }

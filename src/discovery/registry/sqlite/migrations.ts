@@ -2,17 +2,16 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type Database from "better-sqlite3";
-import type { Token } from "#discovery/rules/cluster.ts";
-import { tokenToKey } from "#discovery/rules/dns-label.ts";
+import type { Logger } from "pino";
 import { assert } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { PACKAGE_FOLDER } from "#lib/files/package-folder.ts";
-import { rejectOlderFormat, rejectOlderToken } from "../older-data.ts";
+import { convertFormat20, FORMAT_20, FORMAT_20_TOKENS } from "./format-20.ts";
 
 const MIGRATIONS = join(PACKAGE_FOLDER, "migrations");
 
-/** The format of version 0.5, which the first migration creates. */
-const OLDEST_FORMAT = 19;
+/** The format that the first migration creates. */
+const FIRST_FORMAT = 21;
 
 /** "quor" in ASCII. It identifies the file as a registry (https://www.sqlite.org/fileformat.html §1.3.9). */
 const APPLICATION_ID = 0x71_75_6f_72;
@@ -23,14 +22,14 @@ export interface Migration {
   readonly sql: string;
 }
 
-/** Reads all migrations. Their versions must start at OLDEST_FORMAT and have no gaps. */
+/** Reads all migrations. Their versions must start at FIRST_FORMAT and have no gaps. */
 export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
   const files = readdirSync(folder)
     .filter((file) => /^\d{4}_.*\.sql$/.test(file))
     .toSorted();
   return files.map((file, at) => {
     const version = Number(file.slice(0, 4));
-    const expected = OLDEST_FORMAT + at;
+    const expected = FIRST_FORMAT + at;
     assert(
       version === expected,
       () => `migration ${file} should be number ${expected}: the numbers have a gap`,
@@ -44,7 +43,7 @@ export function readMigrations(folder = MIGRATIONS): readonly Migration[] {
  * @throws EnvironmentError registry_newer, registry_older, registry_foreign.
  */
 export function checkRegistryFormat(db: Database.Database, path: string): void {
-  const newest = readMigrations().at(-1)?.version ?? OLDEST_FORMAT;
+  const newest = readMigrations().at(-1)?.version ?? FIRST_FORMAT;
   const version = readSchemaVersion(db);
   const application = Number(db.pragma("application_id", { simple: true }));
   const empty = db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1").get() === undefined;
@@ -61,13 +60,15 @@ export function checkRegistryFormat(db: Database.Database, path: string): void {
       { advice: "upgrade quorate or choose another --data-dir" },
     );
   if (empty) return;
-  if (version < OLDEST_FORMAT) rejectOlderFormat(path, version);
+  if (version < FORMAT_20)
+    throw new EnvironmentError(
+      "registry_older",
+      `registry ${path}: it has format ${version}, which is from before quorate 0.6`,
+      {
+        advice: "convert it with quorate 0.6 first (see `quorate docs discovery/upgrade older-registries`)",
+      },
+    );
   checkOnlyTables(db, path);
-  const olderToken = db
-    .prepare<[], Token>("SELECT token FROM clusters WHERE is_token_label = 1 AND gone_at IS NULL")
-    .pluck()
-    .get();
-  if (olderToken !== undefined) rejectOlderToken(path, olderToken);
 }
 
 /**
@@ -89,20 +90,34 @@ export function checkOnlyTables(db: Database.Database, path: string): void {
 }
 
 /** Brings a file that has passed `checkRegistryFormat` to the newest format, in one transaction. */
-export function migrate(db: Database.Database, migrations: readonly Migration[] = readMigrations()): void {
-  db.function("token_to_key", tokenToKey);
-  const work = db.transaction(() => {
-    const current = readSchemaVersion(db);
-    if (current === 0) db.pragma(`application_id = ${APPLICATION_ID}`);
-    for (const { version, sql } of migrations) {
-      if (version <= current) continue;
-      db.exec(sql);
+export async function migrate(
+  db: Database.Database,
+  logger: Logger,
+  migrations = readMigrations(),
+): Promise<void> {
+  const current = readSchemaVersion(db);
+  const missing = migrations.filter(({ version }) => version > current);
+  if (missing.length === 0) return;
+  db.exec("BEGIN IMMEDIATE");
+  try {
+    db.pragma(`application_id = ${APPLICATION_ID}`);
+    for (const { version, sql } of missing) {
+      if (readSchemaVersion(db) === FORMAT_20) await convertFormat20(db, sql, logger);
+      else db.exec(sql);
       db.pragma(`user_version = ${version}`);
     }
-  });
-  work.immediate();
+    db.exec("COMMIT");
+  } finally {
+    if (db.inTransaction) db.exec("ROLLBACK");
+  }
+  if (current !== 0) logger.info({ from: current, to: readSchemaVersion(db) }, "upgraded the registry");
 }
 
-function readSchemaVersion(db: Database.Database): number {
+/** Returns the table that has each token's `created_index`, `state` and `member_count`, even before `migrate` has run. */
+export function getTokensTable(db: Database.Database): string {
+  return readSchemaVersion(db) === FORMAT_20 ? FORMAT_20_TOKENS : "tokens";
+}
+
+export function readSchemaVersion(db: Database.Database): number {
   return Number(db.pragma("user_version", { simple: true }));
 }

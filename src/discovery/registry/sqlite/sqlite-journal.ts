@@ -3,22 +3,21 @@
  * token's state at an earlier index is therefore in its first row since then, and without a row it has not changed.
  */
 import type Database from "better-sqlite3";
-import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import type { PublishedCluster } from "#discovery/rules/dns-records.ts";
+import type { Token } from "#discovery/rules/cluster.ts";
+import type { StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { ownLane } from "#lib/limits/scheduler.ts";
 import {
   countSkippedSerials,
   JOURNAL_CHANGES_MAX,
-  type OnDamaged,
   type RegistryChanges,
   type RegistryVersion,
   type RegistryView,
   toPublishedOrNothing,
 } from "../journal.ts";
 import type { ClusterPage, Registry } from "../registry.ts";
-import type { StoreChange } from "../store.ts";
+import type { OnDamaged, StoreChange } from "../store.ts";
 
 /** Beyond this size, the oldest batches are dropped. */
 const JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
@@ -29,8 +28,8 @@ const BATCH_BYTES = 32;
 const PAGE_ROWS = 1000;
 
 interface CurrentState extends Pick<Registry, "stats" | "findDomainOwner"> {
-  load(token: Token): StoredTokenState;
-  readPage(query: { cursor: string }): Promise<ClusterPage>;
+  load(token: Token, onDamaged: OnDamaged): StoredTokenState;
+  readPage(query: { cursor: string }, onDamaged: OnDamaged): Promise<ClusterPage>;
 }
 
 export class SqliteJournal {
@@ -79,12 +78,18 @@ export class SqliteJournal {
   /** Records a batch that takes the registry from the index `since` to `index`. Call it in the batch's transaction. */
   record(changes: readonly StoreChange[], since: number, index: number): void {
     if (index === since) return;
-    for (const { token, before, after } of changes) {
+    for (const { before, after } of changes) {
       const published = serialize(before);
       if (published === serialize(after)) continue;
       this.#totalBytes += Math.max(published?.length ?? 0, CHANGE_BYTES_MIN);
-      const { createdIndex = null, domain = null } = before ?? {};
-      this.#sql.insert.run(since, token, published, createdIndex, domain, this.#totalBytes);
+      this.#sql.insert.run(
+        since,
+        after.token,
+        published,
+        before?.createdIndex,
+        before?.settings.domain,
+        this.#totalBytes,
+      );
     }
     this.#totalBytes += BATCH_BYTES;
     this.#sql.insert.run(since, "", null, null, null, this.#totalBytes);
@@ -95,20 +100,20 @@ export class SqliteJournal {
    * Returns the version at an index. Once the journal has dropped that index, it shows later states. A full transfer can
    * accept that, because the secondary's next transfer will then be a full one too.
    */
-  getVersion(index: number): RegistryVersion {
+  getVersion(index: number, onDamaged: OnDamaged): RegistryVersion {
     return {
-      ...this.#getView(index),
+      ...this.#getView(index, onDamaged),
       index,
-      all: (onDamaged) => this.#readAll(index, onDamaged),
+      all: () => this.#readAll(index, onDamaged),
       countTokens: async () => (await this.#store.stats()).clusters,
-      findChanges: (since) => this.#findChanges(since, index),
+      findChanges: (since) => this.#findChanges(since, index, this.#getView(since, onDamaged)),
     };
   }
 
   /** Reads the clusters a page at a time, and replaces those that have changed or gone since `index`. */
   async *#readAll(index: number, onDamaged: OnDamaged): AsyncGenerator<PublishedCluster> {
     for (let after = 0; after < index; await ownLane.nextTurn()) {
-      const { clusters, next } = await this.#store.readPage({ cursor: String(after) });
+      const { clusters, next } = await this.#store.readPage({ cursor: String(after) }, onDamaged);
       const until = Number(next ?? index);
       const rows = this.#sql.firstByCluster.all(after, Math.min(until, index), index);
       for (const { published } of rows)
@@ -116,20 +121,18 @@ export class SqliteJournal {
       for (const cluster of clusters) {
         if (cluster.createdIndex > index || rows.some((row) => row.cluster === cluster.createdIndex))
           continue;
-        const published = toPublishedOrNothing(cluster, onDamaged);
-        if (published !== undefined) yield published;
+        yield toPublishedCluster(cluster);
       }
       after = until;
     }
   }
 
-  #getView(index: number): RegistryView {
+  #getView(index: number, onDamaged: OnDamaged): RegistryView {
     const find = (token: Token): PublishedCluster | undefined => {
       const published = this.#sql.firstByToken.get(token, index);
       if (published === null) return undefined;
       if (published !== undefined) return JSON.parse(published) as PublishedCluster;
-      const state = this.#store.load(token);
-      return isCluster(state) ? toPublishedOrNothing(state) : undefined;
+      return toPublishedOrNothing(this.#store.load(token, onDamaged));
     };
     return {
       find: (token) => new Promise((resolve) => resolve(find(token))),
@@ -137,12 +140,12 @@ export class SqliteJournal {
         const current = await this.#store.findDomainOwner(domain);
         const token = this.#sql.firstByDomain.get(domain, index) ?? current;
         const cluster = token === undefined ? undefined : find(token);
-        return cluster?.domain === domain ? cluster : undefined;
+        return cluster?.settings.domain === domain ? cluster : undefined;
       },
     };
   }
 
-  async #findChanges(since: number, index: number): Promise<RegistryChanges | undefined> {
+  async #findChanges(since: number, index: number, view: RegistryView): Promise<RegistryChanges | undefined> {
     const isKnown = (): boolean => this.#sql.batch.get(since) !== undefined;
     const tokens = new Set<Token>();
     for (let last = { since, token: "" }; isKnown(); await ownLane.nextTurn()) {
@@ -152,7 +155,6 @@ export class SqliteJournal {
       last = rows.at(-1) ?? last;
     }
     if (!isKnown()) return undefined;
-    const view = this.#getView(since);
     const check = (cluster: PublishedCluster | undefined): PublishedCluster | undefined => {
       if (isKnown()) return cluster;
       throw new EnvironmentError(
@@ -168,8 +170,8 @@ export class SqliteJournal {
   }
 }
 
-function serialize(cluster: TokenCluster | undefined): string | null {
-  const published = toPublishedOrNothing(cluster);
+function serialize(state: StoredTokenState): string | null {
+  const published = toPublishedOrNothing(state);
   return published === undefined ? null : JSON.stringify(published);
 }
 

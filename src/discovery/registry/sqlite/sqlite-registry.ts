@@ -9,20 +9,15 @@ import type Database from "better-sqlite3";
 import { LRUCache } from "lru-cache";
 import type { Logger } from "pino";
 import { planMemory } from "#discovery/config/memory-plan.ts";
-import {
-  getLastCreationIndex,
-  type Token,
-  type TokenCluster,
-  type Tombstone,
-} from "#discovery/rules/cluster.ts";
-import { isCluster, rejectTakenDomain, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import type { Token, TokenCluster, TokenRecord, Tombstone } from "#discovery/rules/cluster.ts";
+import { getCluster, isCluster, isExpired, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { rejectTakenDomain } from "#discovery/rules/create-cluster.ts";
 import { labelToKey, tokenToKey } from "#discovery/rules/dns-label.ts";
 import { estimateBytes } from "#discovery/rules/footprint.ts";
 import { rejectUsedKey } from "#discovery/rules/idempotency.ts";
 import { rejectCursor } from "#discovery/rules/rejection.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
 import { assert, must } from "#lib/assert.ts";
-import { copyStrings } from "#lib/bytes/copy-strings.ts";
 import { EnvironmentError, InvariantError } from "#lib/errors.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { createThrottledLog, type LogLine } from "#lib/log/throttled-log.ts";
@@ -37,26 +32,35 @@ import type {
   StatePage,
   TokenRead,
   Updated,
+  UpdateOptions,
 } from "../registry.ts";
-import { RejectedChangeError, type StoreChange, type StoreStats, toStoreChange } from "../store.ts";
+import {
+  type OnDamaged,
+  RejectedChangeError,
+  type StoreChange,
+  type StoreStats,
+  toStoreChange,
+} from "../store.ts";
 import { FileGuard, openRegistryFile, toEnvironmentError, withRegistryErrors } from "./sqlite-file.ts";
 import { SqliteJournal } from "./sqlite-journal.ts";
 import {
-  type ClusterRow,
-  loadPage,
-  loadStates,
+  createRowError,
+  parseRow,
   prepareStatements,
+  type RecordPage,
+  type RecordRow,
+  readRecords,
   reverseLabels,
   type Statements,
-  saveCluster,
-  saveTombstone,
-  toTombstone,
+  toRow,
 } from "./sqlite-rows.ts";
 import { prepareSearch, type SqliteSearch } from "./sqlite-search.ts";
 import { SqliteUsage } from "./sqlite-usage.ts";
 
-/** While several clients are writing, a commit waits this long after the previous one, to collect more changes. */
+/** While many clusters are writing, a commit waits this long after the previous one, to collect more changes. */
 const COMMIT_PAUSE_MS = 5;
+/** Only a commit of this many tokens starts that pause. A cluster's members wait for each other, so it would only delay them. */
+const BUSY_TOKENS_MIN = 3;
 /** A probe writes more than any registration, so the health check fails before registrations do. */
 const PROBE_BYTES = 64 * 1024;
 /** The number of rows that one step of a scan reads. */
@@ -74,13 +78,14 @@ export async function openSqliteRegistry(
   logger: Logger = silentLogger,
   cacheBytes = planMemory().tokenCacheBytes,
 ): Promise<SqliteRegistry> {
-  const db = withRegistryErrors(path, () => openRegistryFile(path, logger));
+  let db: Database.Database | undefined;
   try {
+    db = await openRegistryFile(path, logger);
     const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
     await registry.checkWritable();
     return registry;
   } catch (error) {
-    db.close();
+    db?.close();
     throw toEnvironmentError(error, path);
   }
 }
@@ -93,8 +98,8 @@ export class SqliteRegistry implements Registry {
   readonly #search: SqliteSearch;
   readonly #files: FileGuard;
   readonly #logFailure: LogLine;
-  /** Durable states. Without it, every request for a large token would load all its members, and keep its own copy. */
-  readonly #cache: LRUCache<Token, TokenCluster | Tombstone>;
+  /** Durable states. Without it, every request for a large token would parse its record, and keep its own copy. */
+  readonly #cache: LRUCache<Token, TokenRecord>;
   #journal: SqliteJournal | undefined;
   #pending: PendingChange[] = [];
   #nextCommitAt = 0;
@@ -107,7 +112,7 @@ export class SqliteRegistry implements Registry {
     this.#sql = prepareStatements(db);
     this.#search = prepareSearch(db);
     this.listeners = new ChangeListeners(logger);
-    this.usage = new SqliteUsage(db, (after) => this.#loadAfter(after), logger);
+    this.usage = new SqliteUsage(db);
     this.#files = new FileGuard(db.name);
     this.#logFailure = createThrottledLog((fields, msg) => logger.error(fields, msg));
     this.#cache = new LRUCache({ maxSize: cacheBytes, sizeCalculation: (state) => estimateBytes(state) });
@@ -126,24 +131,17 @@ export class SqliteRegistry implements Registry {
 
   // ---- writing
 
-  async insert(build: (nextIndex: number) => TokenCluster): Promise<TokenCluster> {
-    const after = build(this.#assignedIndex + 1);
-    const rival = this.#checkClaims(after);
-    if (rival !== undefined) return rival.stored.promise.then(() => this.insert(build));
-    this.#enqueue({ token: after.token, before: undefined, after }, getLastCreationIndex(after));
-    await this.#pending.at(-1)?.stored.promise;
-    return after;
-  }
-
-  async update<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    const pending = this.#findPending(token);
-    let state = pending?.after ?? pending?.tombstone ?? this.load(token);
+  /** A registration needs nothing special, because no other front end could receive the member's retry. */
+  async update<T>(token: Token, decide: Decide<T>, options?: UpdateOptions): Promise<Updated<T>> {
+    let state: StoredTokenState;
+    if (options?.isNew !== true) state = this.#findPending(token)?.after ?? this.load(token);
     let result: T;
     try {
       const decision = decide(state, this.#assignedIndex + 1);
       const { states = [], events = 0 } = decision;
       const rival = this.#checkClaims(states.at(-1));
-      if (rival !== undefined) return await rival.stored.promise.then(() => this.update(token, decide));
+      if (rival !== undefined)
+        return await rival.stored.promise.then(() => this.update(token, decide, options));
       const lastIndex = this.#assignedIndex + events;
       for (const next of states) {
         this.#enqueue(toStoreChange(state, next), lastIndex);
@@ -157,13 +155,8 @@ export class SqliteRegistry implements Registry {
     return { result, index: this.index };
   }
 
-  /** One write is enough, because no other front end could receive the member's retry. */
-  register<T>(token: Token, decide: Decide<T>): Promise<Updated<T>> {
-    return this.update(token, decide);
-  }
-
   #findPending(token: Token): PendingChange | undefined {
-    return this.#pending.findLast((change) => change.token === token);
+    return this.#pending.findLast(({ after }) => after.token === token);
   }
 
   /**
@@ -172,7 +165,8 @@ export class SqliteRegistry implements Registry {
    */
   #checkClaims(state: StoredTokenState): PendingChange | undefined {
     if (!isCluster(state)) return undefined;
-    const { token, domain, idempotencyHash: hash } = state;
+    const { token, idempotencyHash: hash } = state;
+    const { domain } = state.settings;
     if (domain === undefined && hash === undefined) return undefined;
     const isOther = (owner?: { token: Token }): boolean => owner !== undefined && owner.token !== token;
     withRegistryErrors(this.#db.name, () => {
@@ -181,7 +175,9 @@ export class SqliteRegistry implements Registry {
     });
     return this.#pending.find(
       ({ after }) =>
-        ((hash && after?.idempotencyHash === hash) || (domain && after?.domain === domain)) && isOther(after),
+        ((hash && after.idempotencyHash === hash) ||
+          (domain && getCluster(after)?.settings.domain === domain)) &&
+        isOther(after),
     );
   }
 
@@ -208,23 +204,15 @@ export class SqliteRegistry implements Registry {
     } catch (error) {
       // A broken invariant stops the process on purpose, because further writes could damage the registry.
       if (error instanceof InvariantError) throw error;
-      const lost = error instanceof RejectedChangeError ? error.selectLost(changes) : changes;
+      // A rejected change is the last one of its token, so no other change was decided on top of it.
+      const lost = changes.filter((it) => !(error instanceof RejectedChangeError) || it === error.change);
       this.#logFailure({ changes: lost.length, error }, "a batch of changes could not be stored");
       for (const { stored } of lost) stored.reject(error);
       this.#pending = changes.filter((change) => !lost.includes(change));
       return this.flush();
     }
-    // A client that writes alone has nobody to share a commit with, so a pause would only slow it down.
-    this.#nextCommitAt = changes.length > 1 ? performance.now() + COMMIT_PAUSE_MS : 0;
-    // New tokens are not cached, so that a flood of them does not evict the clusters in use.
-    const changed = new Map(changes.map(({ token, before, after }) => [token, before && after]));
-    for (const cluster of changed.values()) {
-      // A decision's strings can be slices, which would keep their whole request in memory.
-      const copy = cluster && copyStrings(cluster);
-      if (copy !== undefined) this.#cache.set(copy.token, copy);
-    }
-    for (const { stored, token, before, after } of changes) {
-      this.listeners.notifyChange({ token, before, after }, this.index);
+    for (const { stored, before, after } of changes) {
+      this.listeners.notifyChange({ token: after.token, before, after: getCluster(after) }, this.index);
       stored.resolve();
     }
   }
@@ -236,38 +224,54 @@ export class SqliteRegistry implements Registry {
    */
   commit(changes: readonly StoreChange[], index: number): void {
     assert(index >= this.index, () => `batch up to index ${index} after ${this.index}: the index decreased`);
-    this.#transact(() => {
-      for (const change of changes) this.#save(change);
+    // A row holds the whole token, so only each token's last change is written.
+    const latest = new Map(changes.map((change) => [change.after.token, change]));
+    const records = this.#transact(() => {
       this.#journal?.record(changes, this.index, index);
       this.#sql.setLastIndex.run(index);
+      return [...latest.values()].map((change) => this.#save(change, changes));
     });
     this.#durableIndex = index;
     this.#assignedIndex = Math.max(this.#assignedIndex, index);
+    this.#nextCommitAt = latest.size >= BUSY_TOKENS_MIN ? performance.now() + COMMIT_PAUSE_MS : 0;
+    for (const record of records) {
+      // New and deleted tokens are not cached, so that a flood of them does not evict the clusters in use.
+      if (isCluster(record) && latest.get(record.token)?.before !== undefined)
+        this.#cache.set(record.token, record);
+      else this.#cache.delete(record.token);
+    }
   }
 
-  #save(change: StoreChange): void {
-    const { token, before, after, tombstone } = change;
-    this.#cache.delete(token);
+  /**
+   * Writes a token's row, and returns the record as a later read would find it. Only that copy may be cached: a decision's
+   * strings can be slices that keep their whole request in memory, and the cache must not hide what storing has changed.
+   */
+  #save(change: StoreChange, batch: readonly StoreChange[]): TokenRecord {
     try {
-      // A custom or signed token that is created again replaces its tombstone.
-      if (before === undefined && after?.kind !== "minted")
-        this.#dropTombstone(this.#sql.clusterByKey.get(tokenToKey(token)));
-      if (after === undefined) saveTombstone(this.#sql, before, tombstone);
-      else saveCluster(this.#sql, before, after);
-      this.usage.save((after ?? before).createdIndex, before, after ?? tombstone);
+      const row = toRow(change.after, change.createdIndex);
+      const old = this.#sql.usageByKey.get(row.token_key);
+      // A token that is created again moves to the end of the table.
+      if (old !== undefined && old.created_index !== row.created_index) {
+        const hasEnded = old.state === null || batch.some((it) => it.createdIndex === old.created_index);
+        assert(hasEnded, () => `a new token would replace the live one in row ${old.created_index}`);
+        this.#sql.delete.run(old.created_index);
+      }
+      this.#sql.upsert(row);
+      this.usage.add(row, 1);
+      this.usage.add(old, -1);
+      return must(parseRow(row), () => "the record does not match its schema");
     } catch (error) {
       const failure = toEnvironmentError(error, this.#db.name);
       throw failure instanceof EnvironmentError ? failure : new RejectedChangeError(change, error);
     }
   }
 
-  /** Deletes the row if it is a tombstone, and returns whether it was. */
-  #dropTombstone(row: ClusterRow | undefined): boolean {
-    if (row === undefined || row.gone_at === null) return false;
-    this.#cache.delete(row.token);
-    this.#sql.deleteCluster.run(row.created_index);
-    this.usage.save(row.created_index, toTombstone(row), undefined);
-    return true;
+  /** Deletes a tombstone of a page, and returns whether it was still stored. */
+  #dropTombstone({ records }: RecordPage, tombstone: TokenRecord): boolean {
+    const row = this.#sql.delete.get(records.get(tombstone) ?? 0);
+    this.#cache.delete(tombstone.token);
+    this.usage.add(row, -1);
+    return row !== undefined;
   }
 
   /** Runs `work` in a transaction, which is durable on return. */
@@ -287,16 +291,21 @@ export class SqliteRegistry implements Registry {
     return this.#run(() => ({ state: this.load(token), index: this.index }));
   }
 
-  /** Returns a token's durable state. */
-  load(token: Token): StoredTokenState {
+  /** Returns a token's durable state. @throws StoreError record_damaged, unless there is an `onDamaged`. */
+  load(token: Token, onDamaged?: OnDamaged): StoredTokenState {
     const cached = this.#cache.get(token);
     if (cached !== undefined) return cached;
-    return withRegistryErrors(this.#db.name, () => {
-      const row = this.#sql.clusterByKey.get(tokenToKey(token));
-      const state = row && (toTombstone(row) ?? loadPage(this.#sql, [row])[0]);
-      if (state !== undefined) this.#cache.set(state.token, state);
-      return state;
-    });
+    const row = withRegistryErrors(this.#db.name, () => this.#sql.recordByKey.get(tokenToKey(token)));
+    if (row === undefined) return undefined;
+    const record = parseRow(row);
+    if (record !== undefined) this.#cache.set(record.token, record);
+    else if (onDamaged !== undefined) onDamaged(createRowError(this.#db, row));
+    else throw createRowError(this.#db, row);
+    return record;
+  }
+
+  #readRecords(rows: Iterable<RecordRow>, countMax: number, onDamaged?: OnDamaged): RecordPage {
+    return readRecords(rows, countMax, (row) => onDamaged?.(createRowError(this.#db, row)));
   }
 
   findTokenByLabel(label: string): Promise<Token | undefined> {
@@ -317,12 +326,11 @@ export class SqliteRegistry implements Registry {
     return this.#run(() => this.#sql.domainBetween.get(`${above}.`, `${above}/`) !== undefined);
   }
 
-  readPage(query: Partial<TokenQuery>): Promise<ClusterPage> {
+  readPage(query: Partial<TokenQuery>, onDamaged?: OnDamaged): Promise<ClusterPage> {
     return this.#run(() => {
       const { rows, until } = this.#search(parseCursor(query.cursor), query);
-      const clusters = loadPage(this.#sql, rows);
-      const last = clusters.length < rows.length ? clusters.at(-1)?.createdIndex : until;
-      return { clusters, next: last?.toString() };
+      const { records, fullAt = until } = this.#readRecords(rows, Number.POSITIVE_INFINITY, onDamaged);
+      return { clusters: [...records.keys()].filter(isCluster), next: fullAt?.toString() };
     });
   }
 
@@ -340,42 +348,39 @@ export class SqliteRegistry implements Registry {
     });
   }
 
-  readVersion(): Promise<RegistryVersion> {
+  readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
     const journal = must(this.#journal, () => "a zone transfer from a registry without a journal");
-    return Promise.resolve(journal.getVersion(this.index));
+    return Promise.resolve(journal.getVersion(this.index, onDamaged));
   }
 
   // ---- housekeeping
 
-  scan(cursor: string | undefined): Promise<StatePage> {
+  scan(cursor: string | undefined, onDamaged?: OnDamaged): Promise<StatePage> {
     return this.#run(() => {
-      const states = this.#loadAfter(parseCursor(cursor));
-      return this.#toPage(states, [...states.values()].at(-1)?.toString());
+      const rows = this.#sql.recordsAfter.iterate(parseCursor(cursor));
+      return this.#toStatePage(this.#readRecords(rows, SCAN_ROWS, onDamaged));
     });
-  }
-
-  #loadAfter(createdIndex: number): Map<TokenCluster | Tombstone, number> {
-    return loadStates(this.#sql, this.#sql.clustersAfter.all(createdIndex, SCAN_ROWS));
   }
 
   openEvictable(_networks: ReadonlySet<string>, now: number): Promise<ReadEvictable> {
     const positions = new Map<string, number>();
     return Promise.resolve((network, count) =>
       this.#run(() => {
-        const rows = this.#sql.evictable.all(network, positions.get(network) ?? 0, now, count);
-        const states = loadStates(this.#sql, rows);
-        positions.set(network, Math.max(0, ...states.values()));
-        return states.size === 0 ? undefined : this.#toPage(states, undefined);
+        const page = readRecords(
+          this.#sql.evictable.iterate(network, positions.get(network) ?? 0, now),
+          count,
+        );
+        positions.set(network, Math.max(0, ...page.records.values()));
+        return page.records.size === 0 ? undefined : this.#toStatePage(page);
       }),
     );
   }
 
-  /** @param states Each has its creation index, which tells a tombstone from a later one of the same token. */
-  #toPage(states: ReadonlyMap<TokenCluster | Tombstone, number>, next: string | undefined): StatePage {
-    const drop = (it: Tombstone): boolean => this.#dropTombstone(this.#sql.cluster.get(states.get(it) ?? 0));
+  #toStatePage(page: RecordPage): StatePage {
+    const drop = (tombstone: Tombstone): boolean => this.#dropTombstone(page, tombstone);
     return {
-      states: [...states.keys()],
-      next,
+      states: [...page.records.keys()],
+      next: page.fullAt?.toString(),
       forget: (tombstones) => this.#run(() => this.#transact(() => tombstones.filter(drop))),
     };
   }
@@ -384,18 +389,23 @@ export class SqliteRegistry implements Registry {
     return work(this);
   }
 
-  hasExpired(now: number): Promise<boolean> {
-    return this.#run(() => this.#sql.expired.get(now, 1) !== undefined);
+  async hasExpired(now: number): Promise<boolean> {
+    return (await this.listExpired(now, 1)).length > 0;
   }
 
   listExpired(now: number, limit: number): Promise<readonly TokenCluster[]> {
-    return this.#run(() => loadPage(this.#sql, this.#sql.expired.all(now, limit)));
+    return this.#run(() => {
+      const { records } = readRecords(this.#sql.expired.iterate(now), limit);
+      // The record decides, because an operator may have repaired it without the derived columns.
+      return [...records.keys()].filter(isCluster).filter((cluster) => isExpired(cluster, now));
+    });
   }
 
   forget(now: number, limit: number): Promise<number> {
     return this.#run(() => {
-      const rows = this.#sql.expiredTombstones.all(now, limit);
-      return this.#transact(() => rows.filter((row) => this.#dropTombstone(row)).length);
+      const page = readRecords(this.#sql.expiredTombstones.iterate(now), limit);
+      const tombstones = [...page.records.keys()].filter((record) => !isCluster(record));
+      return this.#transact(() => tombstones.filter((it) => this.#dropTombstone(page, it)).length);
     });
   }
 

@@ -1,78 +1,128 @@
-/** The SQL of the tables that hold tokens, and the conversion between their rows and a token's state. */
+/** The SQL of the table `tokens`, and the conversion between its rows and records. `migrations/` explains the columns. */
 import type Database from "better-sqlite3";
-import type {
-  MemberId,
-  Protocol,
-  RefusedRegistration,
-  RemovedMember,
-  SignedMessages,
-  Token,
-  TokenCluster,
-  TokenMember,
-  Tombstone,
+import {
+  getClusterState,
+  getExpiry,
+  isSealed,
+  isTokenRecord,
+  type Token,
+  type TokenCluster,
+  type TokenRecord,
 } from "#discovery/rules/cluster.ts";
+import { getCluster } from "#discovery/rules/cluster-rules.ts";
 import { tokenToKey } from "#discovery/rules/dns-label.ts";
+import { computeFootprint } from "#discovery/rules/footprint.ts";
+import { hashToken } from "#discovery/rules/hash-token.ts";
+import { buildSearchText } from "#discovery/rules/search-words.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { createDamageError, type StoreError } from "../store.ts";
+import { upgradeRecord } from "../upgrade-record.ts";
+import { predictHealth } from "../usage.ts";
 
-/** A page of clusters ends once it has this many members. */
-const PAGE_MEMBERS = 2000;
-/** For the size of a page, this many characters of signed messages count as one member. */
-const MEMBER_LENGTH = 200;
+/** A page ends once its records have this many characters, which take a few milliseconds to parse and check. */
+const PAGE_LENGTH_MAX = 256 * 1024;
 
-/** A cluster, or a tombstone if `gone_at` is set. Each `*_at` is in milliseconds since 1970. `migrations/` has the schema. */
-export interface ClusterRow {
-  readonly created_index: number;
-  readonly token: Token;
-  /** A signed token is `custom` and has `signed` set. */
-  readonly kind: "minted" | "custom";
-  readonly size: number;
-  readonly created_at: number;
-  readonly expires_at: number | null;
-  readonly domain_path: string | null;
-  readonly sealed_index: number | null;
-  readonly gone_reason: "expired" | "deleted" | null;
-  readonly gone_at: number | null;
-  readonly forget_at: number | null;
-  readonly is_evicted: 1 | null;
-  readonly client_port: number | null;
-  readonly srv_name: string | null;
-  readonly label: string | null;
-  readonly created_by: string | null;
-  readonly created_from: string | null;
-  readonly owner_key_hash: string | null;
-  readonly idempotency_hash: string | null;
-  readonly parameters_hash: string | null;
-  readonly refusals: string | null;
-  readonly signed: string | null;
+/** Derives a record's row. Only `record` is ever turned into a token again. */
+export function toRow(record: TokenRecord, createdIndex: number) {
+  const cluster = getCluster(record);
+  const domain = cluster?.settings.domain;
+  const footprint = computeFootprint(record);
+  const health = predictHealth(record);
+  return {
+    created_index: createdIndex,
+    token: record.token,
+    token_key: tokenToKey(record.token),
+    domain_path: domain === undefined ? null : reverseLabels(domain),
+    idempotency_hash: record.idempotencyHash ?? null,
+    expires_at: (cluster && getExpiry(cluster)) ?? null,
+    forget_at: record.kind === "tombstone" ? record.forgetAt : null,
+    state: cluster === undefined ? null : getClusterState(cluster),
+    is_ordinary: Number(cluster === undefined || isOrdinary(cluster)),
+    search_text: cluster === undefined ? "" : buildSearchText(cluster),
+    member_count: cluster?.members.length ?? 0,
+    network: footprint.network,
+    base_bytes: footprint.baseBytes,
+    extra_bytes: footprint.extraBytes,
+    protected_bytes: footprint.protectedBytes,
+    permanent_tokens: footprint.permanentTokens,
+    protected_until: footprint.protectedUntil,
+    health: health === undefined ? null : JSON.stringify(health),
+    record: JSON.stringify(record),
+  };
 }
 
-export interface MemberRow {
-  /** The `created_index` of the cluster's row. */
-  readonly cluster: number;
-  readonly created_index: number;
-  readonly member_id: string;
-  readonly value: string;
-  readonly name: string;
-  /** A JSON array of strings. */
-  readonly peer_urls: string;
-  /** Milliseconds since 1970. */
-  readonly registered_at: number;
-  readonly client: string;
-  readonly discovery_url: string | null;
-  readonly answered: 0 | 1;
-  readonly protocol: Protocol;
-  readonly connection: string | null;
+export type TokenRow = Readonly<ReturnType<typeof toRow>>;
+
+/** See `TokenQuery.skipsOrdinary`. */
+function isOrdinary(cluster: TokenCluster): boolean {
+  const isForming = cluster.members.length > 0 && !isSealed(cluster);
+  return cluster.kind !== "signed" && cluster.refusals === undefined && !isForming;
 }
 
-export interface RemovedRow {
-  /** The `created_index` of the cluster's row. */
-  readonly cluster: number;
-  readonly removed_index: number;
-  readonly client: string | null;
-  readonly member_id: string;
-  readonly created_index: number;
+// ---- reading
+
+export const SELECT_RECORD = "SELECT created_index, token, record FROM tokens";
+export type RecordRow = Pick<TokenRow, "created_index" | "token" | "record">;
+
+const USAGE_COLUMNS = [
+  "created_index",
+  "state",
+  "member_count",
+  "network",
+  "base_bytes",
+  "extra_bytes",
+  "protected_bytes",
+  "permanent_tokens",
+  "health",
+] as const;
+export type UsageRow = Pick<TokenRow, (typeof USAGE_COLUMNS)[number]>;
+
+/** Returns undefined if the record is damaged. */
+export function parseRow({
+  created_index: createdIndex,
+  token,
+  record: text,
+}: RecordRow): TokenRecord | undefined {
+  const stored = parseJsonObject(text);
+  // The conversion keeps a damaged record in its old form, in which the operator may have corrected it since.
+  const record = stored?.["unconverted"] === undefined ? stored : upgradeRecord(token, stored["unconverted"]);
+  if (!isTokenRecord(token, record)) return undefined;
+  return record.kind === "tombstone" || record.createdIndex === createdIndex ? record : undefined;
 }
 
-type Values = (string | number | null)[];
+export function createRowError(db: Database.Database, row: RecordRow): StoreError {
+  return createDamageError(db.name, `hash ${hashToken(row.token)}, row ${row.created_index}`);
+}
+
+export interface RecordPage {
+  /** Each record with the `created_index` of its row, which tells a tombstone from a later one of the same token. */
+  readonly records: ReadonlyMap<TokenRecord, number>;
+  /** The `created_index` at which the page was full. Undefined if no row is left. */
+  readonly fullAt: number | undefined;
+}
+
+/** Reads rows until the page is full. Damaged ones are skipped and do not count, so that they block no housekeeping. */
+export function readRecords(
+  rows: Iterable<RecordRow>,
+  countMax: number,
+  onDamaged?: (row: RecordRow) => void,
+): RecordPage {
+  const records = new Map<TokenRecord, number>();
+  let length = 0;
+  for (const row of rows) {
+    const record = parseRow(row);
+    if (record === undefined) {
+      onDamaged?.(row);
+      continue;
+    }
+    records.set(record, row.created_index);
+    length += row.record.length;
+    if (records.size >= countMax || length >= PAGE_LENGTH_MAX) return { records, fullAt: row.created_index };
+  }
+  return { records, fullAt: undefined };
+}
+
+// ---- statements
 
 /** The library's own type cannot be named in a declaration file. */
 interface Statement<Parameters extends unknown[], Row> {
@@ -97,278 +147,45 @@ export function prepareStatements(db: Database.Database) {
     allActivity: prepare<[], { name: string; value: string }>("SELECT name, value FROM activity"),
     setActivity: prepare<[string, string]>("INSERT OR REPLACE INTO activity VALUES (?, ?)"),
     probe: prepare<[number]>("UPDATE probe SET padding = randomblob(?)"),
-    cluster: prepare<[number], ClusterRow>("SELECT * FROM clusters WHERE created_index = ?"),
-    clustersAfter: prepare<[number, number], ClusterRow>(
-      "SELECT * FROM clusters WHERE created_index > ? ORDER BY created_index LIMIT ?",
+    upsert: prepareUpsert(db),
+    delete: prepare<[number], UsageRow>(
+      `DELETE FROM tokens WHERE created_index = ? RETURNING ${USAGE_COLUMNS.join()}`,
     ),
-    evictable: prepare<[string, number, number, number], ClusterRow>(
-      `SELECT c.* FROM footprints AS f CROSS JOIN clusters AS c ON c.created_index = f.cluster
-       WHERE f.network = ? AND f.cluster > ? AND f.protected_until <= ? ORDER BY f.cluster LIMIT ?`,
+    usageByKey: prepare<[string], UsageRow>(`SELECT ${USAGE_COLUMNS.join()} FROM tokens WHERE token_key = ?`),
+    recordByKey: prepare<[string], RecordRow>(`${SELECT_RECORD} WHERE token_key = ?`),
+    recordsAfter: prepare<[number], RecordRow>(
+      `${SELECT_RECORD} WHERE created_index > ? ORDER BY created_index`,
     ),
-    clusterByKey: prepare<[string], ClusterRow>("SELECT * FROM clusters WHERE token_key = ?"),
-    tokenByKey: prepare<[string], { token: Token }>("SELECT token FROM clusters WHERE token_key = ?"),
+    evictable: prepare<[string, number, number], RecordRow>(
+      `${SELECT_RECORD} WHERE network = ? AND created_index > ? AND protected_until <= ? ORDER BY created_index`,
+    ),
+    expired: prepare<[number], RecordRow>(`${SELECT_RECORD} WHERE expires_at <= ? ORDER BY expires_at`),
+    expiredTombstones: prepare<[number], RecordRow>(
+      `${SELECT_RECORD} WHERE forget_at <= ? ORDER BY forget_at`,
+    ),
+    tokenByKey: prepare<[string], { token: Token }>("SELECT token FROM tokens WHERE token_key = ?"),
     tokenByIdempotencyHash: prepare<[string], { token: Token }>(
-      "SELECT token FROM clusters WHERE idempotency_hash = ?",
+      "SELECT token FROM tokens WHERE idempotency_hash = ?",
     ),
-    tokenByDomain: prepare<[string], { token: Token }>("SELECT token FROM clusters WHERE domain_path = ?"),
+    tokenByDomain: prepare<[string], { token: Token }>("SELECT token FROM tokens WHERE domain_path = ?"),
     domainBetween: prepare<[string, string]>(
-      "SELECT 1 FROM clusters WHERE domain_path > ? AND domain_path < ? LIMIT 1",
-    ),
-    expired: prepare<[number, number], ClusterRow>(
-      "SELECT * FROM clusters WHERE expires_at <= ? AND gone_at IS NULL ORDER BY expires_at LIMIT ?",
-    ),
-    insertCluster: prepare<Values>(
-      `INSERT INTO clusters (created_index, token, token_key, kind, size, created_at, expires_at, domain_path,
-         sealed_index, client_port, label, created_by, owner_key_hash, srv_name, created_from, idempotency_hash,
-         parameters_hash)
-       VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-    ),
-    seal: prepare<[number | null, number]>("UPDATE clusters SET sealed_index = ? WHERE created_index = ?"),
-    setSize: prepare<[number, number]>("UPDATE clusters SET size = ? WHERE created_index = ?"),
-    setExpiry: prepare<[number | null, number]>("UPDATE clusters SET expires_at = ? WHERE created_index = ?"),
-    setDomain: prepare<[string, number]>("UPDATE clusters SET domain_path = ? WHERE created_index = ?"),
-    setRefusals: prepare<[string, number]>("UPDATE clusters SET refusals = ? WHERE created_index = ?"),
-    setSigned: prepare<[string, number]>("UPDATE clusters SET signed = ? WHERE created_index = ?"),
-    deleteCluster: prepare<[number]>("DELETE FROM clusters WHERE created_index = ?"),
-    /**
-     * Reads the members of a JSON list of clusters, in the order of that list. The caller sorts each cluster's rows,
-     * which would cost SQLite ten times as much.
-     */
-    members: prepare<[string], MemberRow>(
-      "SELECT m.* FROM json_each(?) AS j CROSS JOIN members AS m ON m.cluster = j.value",
-    ),
-    insertMember: prepare<Values>("INSERT INTO members VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
-    updateMember: prepare<Values>(
-      "UPDATE members SET value = ?, peer_urls = ?, registered_at = ?, client = ?, answered = ?, connection = ? WHERE cluster = ? AND created_index = ?",
-    ),
-    deleteMember: prepare<[number, number]>("DELETE FROM members WHERE cluster = ? AND created_index = ?"),
-    removed: prepare<[string], RemovedRow>(
-      "SELECT r.* FROM json_each(?) AS j CROSS JOIN removed_members AS r ON r.cluster = j.value",
-    ),
-    insertRemoved: prepare<Values>("INSERT INTO removed_members VALUES (?, ?, ?, ?, ?)"),
-    setTombstone: prepare<[string, number, number, 1 | null, number]>(
-      "UPDATE clusters SET gone_reason = ?, gone_at = ?, forget_at = ?, is_evicted = ?, domain_path = NULL, refusals = NULL, signed = NULL WHERE created_index = ?",
-    ),
-    deleteMembers: prepare<[number]>("DELETE FROM members WHERE cluster = ?"),
-    deleteRemoved: prepare<[number]>("DELETE FROM removed_members WHERE cluster = ?"),
-    expiredTombstones: prepare<[number, number], ClusterRow>(
-      "SELECT * FROM clusters WHERE forget_at <= ? ORDER BY forget_at LIMIT ?",
+      "SELECT 1 FROM tokens WHERE domain_path > ? AND domain_path < ? LIMIT 1",
     ),
   };
 }
 
-// ---- writing
-
-/** Writes a new or changed cluster. */
-export function saveCluster(sql: Statements, before: TokenCluster | undefined, after: TokenCluster): void {
-  if (before === undefined) {
-    sql.insertCluster.run(
-      after.createdIndex,
-      after.token,
-      tokenToKey(after.token),
-      after.kind === "minted" ? "minted" : "custom",
-      after.size,
-      after.createdAt,
-      after.expiresAt ?? null,
-      after.domain === undefined ? null : reverseLabels(after.domain),
-      after.sealedIndex ?? null,
-      after.clientPort ?? null,
-      after.label ?? null,
-      after.createdBy ?? null,
-      after.ownerKeyHash ?? null,
-      after.srvName ?? null,
-      after.createdFrom ?? null,
-      after.idempotencyHash ?? null,
-      after.parametersHash ?? null,
-    );
-  } else if (before.sealedIndex !== after.sealedIndex) {
-    sql.seal.run(after.sealedIndex ?? null, after.createdIndex);
-  }
-  if (before !== undefined && before.size !== after.size) sql.setSize.run(after.size, after.createdIndex);
-  if (before !== undefined && before.expiresAt !== after.expiresAt)
-    sql.setExpiry.run(after.expiresAt ?? null, after.createdIndex);
-  if (before !== undefined && after.domain !== undefined && before.domain !== after.domain)
-    sql.setDomain.run(reverseLabels(after.domain), after.createdIndex);
-  if (before?.refusals !== after.refusals)
-    sql.setRefusals.run(JSON.stringify(after.refusals ?? []), after.createdIndex);
-  if (before?.signed !== after.signed) sql.setSigned.run(JSON.stringify(after.signed), after.createdIndex);
-  saveMembers(sql, after.createdIndex, before?.members ?? [], after.members);
-  for (const removed of after.removed.slice(before?.removed.length ?? 0))
-    sql.insertRemoved.run(
-      removed.removedIndex,
-      after.createdIndex,
-      removed.id,
-      removed.createdIndex,
-      removed.from ?? null,
-    );
-}
-
-/** Turns the row into a tombstone in place. */
-export function saveTombstone(
-  sql: Statements,
-  cluster: TokenCluster,
-  { reason, at, forgetAt, isEvicted }: Tombstone,
-): void {
-  sql.deleteMembers.run(cluster.createdIndex);
-  sql.deleteRemoved.run(cluster.createdIndex);
-  sql.setTombstone.run(reason, at, forgetAt, isEvicted ? 1 : null, cluster.createdIndex);
-}
-
-/** Writes only the differences. Members are immutable, so an unchanged member is the same object. */
-function saveMembers(
-  sql: Statements,
-  cluster: number,
-  before: readonly TokenMember[],
-  after: readonly TokenMember[],
-): void {
-  const kept = new Set(after.map((member) => member.createdIndex));
-  const old = new Map(before.map((member) => [member.createdIndex, member]));
-  for (const member of before)
-    if (!kept.has(member.createdIndex)) sql.deleteMember.run(cluster, member.createdIndex);
-  for (const member of after) {
-    const previous = old.get(member.createdIndex);
-    if (previous === member) continue;
-    if (previous !== undefined) {
-      sql.updateMember.run(
-        member.value,
-        JSON.stringify(member.peerUrls),
-        member.registeredAt,
-        member.from,
-        member.answered ? 1 : 0,
-        member.connection ?? null,
-        cluster,
-        member.createdIndex,
-      );
-      continue;
-    }
-    sql.insertMember.run(
-      member.createdIndex,
-      cluster,
-      member.id,
-      member.value,
-      member.name,
-      JSON.stringify(member.peerUrls),
-      member.registeredAt,
-      member.from,
-      member.discoveryUrl ?? null,
-      member.answered ? 1 : 0,
-      member.protocol,
-      member.connection ?? null,
-    );
-  }
-}
-
-// ---- reading
-
-/** Loads clusters until the page has PAGE_MEMBERS members. A query for each cluster would take ten times as long. */
-export function loadPage(sql: Statements, rows: readonly ClusterRow[]): readonly TokenCluster[] {
-  const toIndexList = (some: readonly ClusterRow[]): string =>
-    JSON.stringify(some.map((it) => it.created_index));
-  const memberRows: MemberRow[] = [];
-  for (const row of sql.members.iterate(toIndexList(rows))) {
-    if (memberRows.length >= PAGE_MEMBERS && row.cluster !== memberRows.at(-1)?.cluster) break;
-    memberRows.push(row);
-  }
-  const members = Map.groupBy(memberRows, (it) => it.cluster);
-  let count = 0;
-  const page = rows.filter(({ created_index: index, signed }) => {
-    const fits = count < PAGE_MEMBERS;
-    count += (members.get(index)?.length ?? 0) + (signed?.length ?? 0) / MEMBER_LENGTH;
-    return fits;
-  });
-  const removed = Map.groupBy(sql.removed.all(toIndexList(page)), (it) => it.cluster);
-  return page.map((row) =>
-    toCluster(
-      row,
-      (members.get(row.created_index) ?? [])
-        .map(toMember)
-        .toSorted((a, b) => a.createdIndex - b.createdIndex),
-      (removed.get(row.created_index) ?? [])
-        .map(toRemovedMember)
-        .toSorted((a, b) => a.removedIndex - b.removedIndex),
-    ),
-  );
-}
-
-/** Like `loadPage`, but it also converts tombstones, and maps each state to its creation index. */
-export function loadStates(
-  sql: Statements,
-  rows: readonly ClusterRow[],
-): Map<TokenCluster | Tombstone, number> {
-  const tombstones = rows.map(toTombstone);
-  return new Map(loadPage(sql, rows).map((cluster, at) => [tombstones[at] ?? cluster, cluster.createdIndex]));
-}
-
-function toCluster(
-  row: ClusterRow,
-  members: readonly TokenMember[],
-  removed: readonly RemovedMember[],
-): TokenCluster {
-  return {
-    token: row.token,
-    kind: row.signed === null ? row.kind : "signed",
-    size: row.size,
-    createdIndex: row.created_index,
-    createdAt: row.created_at,
-    expiresAt: row.expires_at ?? undefined,
-    domain: row.domain_path === null ? undefined : reverseLabels(row.domain_path),
-    clientPort: row.client_port ?? undefined,
-    label: row.label ?? undefined,
-    createdBy: row.created_by ?? undefined,
-    createdFrom: row.created_from ?? undefined,
-    ownerKeyHash: row.owner_key_hash ?? undefined,
-    refusals: row.refusals === null ? undefined : (JSON.parse(row.refusals) as RefusedRegistration[]),
-    signed: row.signed === null ? undefined : (JSON.parse(row.signed) as SignedMessages),
-    members,
-    removed,
-    sealedIndex: row.sealed_index ?? undefined,
-    ...(row.srv_name !== null && { srvName: row.srv_name }),
-    ...(row.idempotency_hash !== null && {
-      idempotencyHash: row.idempotency_hash,
-      parametersHash: row.parameters_hash ?? undefined,
-    }),
-  };
-}
-
-function toMember(row: MemberRow): TokenMember {
-  return {
-    id: row.member_id as MemberId,
-    protocol: row.protocol,
-    value: row.value,
-    name: row.name,
-    peerUrls: JSON.parse(row.peer_urls) as string[],
-    createdIndex: row.created_index,
-    registeredAt: row.registered_at,
-    from: row.client,
-    discoveryUrl: row.discovery_url ?? undefined,
-    answered: row.answered === 1,
-    connection: row.connection ?? undefined,
-  };
-}
-
-function toRemovedMember(row: RemovedRow): RemovedMember {
-  return {
-    id: row.member_id as MemberId,
-    createdIndex: row.created_index,
-    removedIndex: row.removed_index,
-    from: row.client ?? undefined,
-  };
-}
-
-/** Converts a row to a tombstone. Returns undefined for the row of a live cluster. */
-export function toTombstone(row: ClusterRow): Tombstone | undefined {
-  const { gone_reason: reason, gone_at: at, forget_at: forgetAt } = row;
-  if (reason === null || at === null || forgetAt === null) return undefined;
-  return {
-    token: row.token,
-    reason,
-    at,
-    forgetAt,
-    ...(row.is_evicted === 1 && { isEvicted: true }),
-    ...(row.created_by !== null && { createdBy: row.created_by }),
-    createdFrom: row.created_from ?? undefined,
-    ...(row.idempotency_hash !== null && { idempotencyHash: row.idempotency_hash }),
-  };
+/** The statement takes its columns from the table, so that no change is ever left out. */
+export function prepareUpsert(db: Database.Database): (row: TokenRow) => void {
+  const columns = db
+    .prepare<[], keyof TokenRow>("SELECT name FROM pragma_table_info('tokens')")
+    .pluck()
+    .all();
+  // Assigning a key would rewrite its index entry, even if the value is the same.
+  const changing = columns.filter((name) => name !== "created_index" && name !== "token_key");
+  const upsert = db.prepare(`INSERT INTO tokens VALUES (${columns.map(() => "?").join()})
+    ON CONFLICT (token_key) DO UPDATE SET ${changing.map((name) => `${name} = excluded.${name}`).join()}`);
+  // Named parameters would make it a third slower.
+  return (row) => void upsert.run(...columns.map((name) => row[name]));
 }
 
 /** Turns `infra.example.com` into `com.example.infra` and back. Reversed subdomains form one index range. */

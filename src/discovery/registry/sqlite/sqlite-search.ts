@@ -1,9 +1,7 @@
-/** Narrows a search inside SQLite, which is much cheaper than loading every cluster with its members. */
+/** Narrows a search inside SQLite, which is much cheaper than parsing every record. */
 import type Database from "better-sqlite3";
-import type { Token } from "#discovery/rules/cluster.ts";
-import { hashToken } from "#discovery/rules/hash-token.ts";
 import type { TokenQuery } from "#discovery/rules/requests.ts";
-import type { ClusterRow } from "./sqlite-rows.ts";
+import { type RecordRow, SELECT_RECORD } from "./sqlite-rows.ts";
 
 /**
  * The number of rows that one call examines. Tombstones count too, so that a long run of them cannot block the service.
@@ -11,12 +9,6 @@ import type { ClusterRow } from "./sqlite-rows.ts";
 const WINDOW_ROWS = 200;
 /** The number of rows per call for a zone transfer. It is lower, because a transfer loads every row. */
 const WALK_ROWS = 50;
-/**
- * The text that `hasWords` searches, in SQL. It omits the hash, and also the domain, whose labels are stored in
- * reverse.
- */
-const SEARCHED_FIELDS =
-  "ifnull(' label:' || label, '') || ifnull(' key:' || created_by, '') || ifnull(' from:' || created_from, '') || ' '";
 
 /**
  * Searches the rows after the creation index `after`, which is 0 at the start, in either direction. `until` is the last
@@ -25,10 +17,9 @@ const SEARCHED_FIELDS =
 export type SqliteSearch = (
   after: number,
   query: Partial<TokenQuery>,
-) => { readonly rows: readonly ClusterRow[]; readonly until: number | undefined };
+) => { readonly rows: Iterable<RecordRow>; readonly until: number | undefined };
 
 export function prepareSearch(db: Database.Database): SqliteSearch {
-  db.function("token_hash", (token: Token) => hashToken(token));
   const oldestFirst = prepareDirection(db, false);
   const newestFirst = prepareDirection(db, true);
   return (after, query) =>
@@ -43,31 +34,28 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
   const order = `ORDER BY created_index ${isDescending ? "DESC" : "ASC"}`;
   const windowEnd = db
     .prepare<[number, number], number>(
-      `SELECT created_index FROM clusters WHERE created_index ${beyond} ? ${order} LIMIT 1 OFFSET ?`,
+      `SELECT created_index FROM tokens WHERE created_index ${beyond} ? ${order} LIMIT 1 OFFSET ?`,
     )
     .pluck();
-  const candidates = db.prepare<[object], ClusterRow>(
-    `SELECT * FROM clusters WHERE created_index ${beyond} :after AND created_index ${upTo} :end AND gone_at IS NULL
-       AND (:label IS NULL OR label = :label)
-       AND (:createdBy IS NULL OR created_by = :createdBy)
-       AND (:state IS NULL OR (:state = 'waiting') = (sealed_index IS NULL))
-       AND (NOT :refused OR refusals IS NOT NULL)
-       AND (NOT :skipsOrdinary OR refusals IS NOT NULL OR signed IS NOT NULL
-         OR (SELECT count(*) FROM members WHERE cluster = clusters.created_index) BETWEEN 1 AND size - 1)
-       AND (:hash IS NULL OR token_hash(token) = :hash)
-       AND (:word IS NULL OR domain_path IS NOT NULL OR instr(lower(${SEARCHED_FIELDS}), :word)
-         OR (:word NOT GLOB '*[^0-9a-f]*' AND instr(token_hash(token), :word)))
+  const candidates = db.prepare<[object], RecordRow>(
+    `${SELECT_RECORD} WHERE created_index ${beyond} :after AND created_index ${upTo} :end
+       AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND instr(search_text, :word)
      ${order}`,
   );
-  return (
-    after,
-    { label = null, createdBy = null, state = null, hash = null, refused, skipsOrdinary, limit, words = [] },
-  ) => {
-    const until = windowEnd.get(after, (limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
+  return (after, query) => {
+    const until = windowEnd.get(after, (query.limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
     const end = until ?? (isDescending ? 0 : Number.MAX_SAFE_INTEGER);
-    // The longest word is likely to exclude the most rows. The caller checks the others.
-    const word = words.toSorted((a, b) => b.length - a.length)[0] ?? null;
-    const flags = { refused: refused ? 1 : 0, skipsOrdinary: skipsOrdinary ? 1 : 0 };
-    return { rows: candidates.all({ after, end, label, createdBy, state, hash, word, ...flags }), until };
+    const skipsOrdinary = query.skipsOrdinary || query.refused ? 1 : 0;
+    const filters = { state: query.state ?? null, skipsOrdinary, word: chooseWord(query) };
+    return { rows: candidates.iterate({ after, end, ...filters }), until };
   };
+}
+
+/** The longest word is likely to exclude the most rows. The caller applies the exact filters to the others. */
+function chooseWord({ label, createdBy, hash = "", words = [] }: Partial<TokenQuery>): string {
+  const fields = [label ? ` label:${label} ` : "", createdBy ? ` key:${createdBy} ` : ""];
+  const longest = [hash, ...fields, ...words].reduce((most, word) =>
+    word.length > most.length ? word : most,
+  );
+  return longest.toLowerCase();
 }

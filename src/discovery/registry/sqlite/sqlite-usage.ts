@@ -1,29 +1,14 @@
-/** The usage of a SQLite registry: the table `footprints`, its sums, and the free space on the disk. */
+/** The usage of a SQLite registry: the sums of its rows, and the free space on the disk. */
 
 import { statfsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { isDeepStrictEqual } from "node:util";
 import type Database from "better-sqlite3";
-import type { Logger } from "pino";
-import type { TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
-import { isCluster, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
-import { type Amounts, computeFootprint, type Footprint } from "#discovery/rules/footprint.ts";
+import type { Amounts } from "#discovery/rules/footprint.ts";
 import type { StoreStats } from "../store.ts";
-import {
-  type HealthCourse,
-  HealthTally,
-  NetworkSums,
-  predictHealth,
-  type Space,
-  type Usage,
-} from "../usage.ts";
+import { type HealthCourse, HealthTally, NetworkSums, type Space, type Usage } from "../usage.ts";
+import type { UsageRow } from "./sqlite-rows.ts";
 
 const MEASURE_INTERVAL_MS = 1000;
-/** The count after an upgrade commits this many rows at a time, so that a start that is cut short keeps its progress. */
-const COMMITTED_ROWS = 50_000;
-
-/** Returns the next few states with their creation indexes, or none at the end. */
-type ReadRows = (afterIndex: number) => ReadonlyMap<TokenCluster | Tombstone, number>;
 
 type Counts = Record<"clusters" | "complete" | "members", number>;
 
@@ -32,50 +17,27 @@ export class SqliteUsage implements Usage {
   readonly health = new HealthTally();
   readonly isCounting = false;
   readonly #db: Database.Database;
-  readonly #replace: Database.Statement;
-  readonly #delete: Database.Statement;
   readonly #counts: Counts;
-  /** Updates the sums for each change of the open transaction. */
-  #uncommitted: (() => void)[] = [];
+  /** The rows that the open transaction has added or removed. */
+  #uncommitted: [UsageRow, 1 | -1][] = [];
   #space: Space = { capacity: undefined, used: 0 };
   #measuredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(db: Database.Database, readRows: ReadRows, logger: Logger) {
+  constructor(db: Database.Database) {
     this.#db = db;
-    this.#replace = db.prepare("INSERT OR REPLACE INTO footprints VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
-    this.#delete = db.prepare("DELETE FROM footprints WHERE network = ? AND cluster = ?");
-    this.#addMissing(readRows, logger);
     this.#counts = db
       .prepare(
-        `SELECT count(*) AS clusters, count(sealed_index) AS complete, (SELECT count(*) FROM members) AS members
-         FROM clusters WHERE gone_at IS NULL`,
+        "SELECT count(state) AS clusters, total(state = 'complete') AS complete, total(member_count) AS members FROM tokens",
       )
       .get() as Counts;
     const networks = db.prepare<[], Amounts & { network: string }>(
       `SELECT network, sum(base_bytes) AS baseBytes, sum(extra_bytes) AS extraBytes, sum(protected_bytes) AS protectedBytes,
          sum(permanent_tokens * protected_bytes) AS permanentBytes, sum(permanent_tokens) AS permanentTokens
-       FROM footprints GROUP BY network`,
+       FROM tokens GROUP BY network`,
     );
     for (const row of networks.iterate()) this.sums.add(row.network, row, 1);
-    const courses = db.prepare<[], HealthCourse>(
-      "SELECT faults_until AS faultsUntil, verdict, verdict_until AS verdictUntil, down_until AS downUntil FROM footprints WHERE verdict IS NOT NULL",
-    );
-    for (const course of courses.iterate()) this.health.add(course, 1);
-  }
-
-  /** Fills the table after a migration has emptied it. Nothing else writes before that, so only the last rows can be missing. */
-  #addMissing(readRows: ReadRows, logger: Logger): void {
-    let rows = readRows(Number(this.#db.prepare("SELECT max(cluster) FROM footprints").pluck().get()));
-    if (rows.size > 0)
-      logger.info("counting the stored tokens once after the upgrade; a million take about a minute");
-    const saveSome = this.#db.transaction(() => {
-      for (let saved = 0; rows.size > 0 && saved < COMMITTED_ROWS; saved += rows.size) {
-        for (const [state, createdIndex] of rows)
-          this.#write(createdIndex, computeFootprint(state), predictHealth(state));
-        rows = readRows(Math.max(...rows.values()));
-      }
-    });
-    while (rows.size > 0) saveSome();
+    const courses = db.prepare<[], string>("SELECT health FROM tokens WHERE health IS NOT NULL").pluck();
+    for (const course of courses.iterate()) this.health.add(JSON.parse(course) as HealthCourse, 1);
   }
 
   get space(): Space {
@@ -96,7 +58,7 @@ export class SqliteUsage implements Usage {
 
   /** Returns the number of tokens and tombstones. */
   countRows(): number {
-    return Number(this.#db.prepare("SELECT count(*) FROM clusters").pluck().get());
+    return Number(this.#db.prepare("SELECT count(*) FROM tokens").pluck().get());
   }
 
   readStats(): StoreStats {
@@ -104,59 +66,34 @@ export class SqliteUsage implements Usage {
     return { ...this.#counts, bytes: getSize(this.#db.name) + getSize(`${this.#db.name}-wal`) };
   }
 
-  /** Runs a transaction, and then adds the changes that it has passed to `save` to the sums. */
+  /** Runs a transaction, and then adds the rows that it has passed to `add` to the sums. */
   countIfCommitted<T>(transaction: () => T): T {
     try {
       const result = transaction();
-      for (const count of this.#uncommitted) count();
+      for (const [row, sign] of this.#uncommitted) this.#count(row, sign);
       return result;
     } finally {
       this.#uncommitted = [];
     }
   }
 
-  /** Writes a row's footprint. Call this inside the transaction that changes the row. */
-  save(createdIndex: number, before: StoredTokenState, after: StoredTokenState): void {
-    const old = before && computeFootprint(before);
-    const current = after && computeFootprint(after);
-    const oldCourse = predictHealth(before);
-    const course = predictHealth(after);
-    if (current === undefined) this.#delete.run(old?.network, createdIndex);
-    else if (course !== oldCourse || !isDeepStrictEqual(old, current))
-      this.#write(createdIndex, current, course);
-    this.#uncommitted.push(() => {
-      this.#count(after, current, course, 1);
-      this.#count(before, old, oldCourse, -1);
-    });
+  /** Adds a row or takes it away, once the open transaction is committed. */
+  add(row: UsageRow | undefined, sign: 1 | -1): void {
+    if (row !== undefined) this.#uncommitted.push([row, sign]);
   }
 
-  #write(createdIndex: number, footprint: Footprint, course: HealthCourse | undefined): void {
-    this.#replace.run(
-      footprint.network,
-      createdIndex,
-      footprint.baseBytes,
-      footprint.extraBytes,
-      footprint.protectedBytes,
-      footprint.permanentTokens,
-      footprint.protectedUntil,
-      course?.faultsUntil,
-      course?.verdict,
-      course?.verdictUntil,
-      course?.downUntil,
-    );
-  }
-
-  #count(
-    state: StoredTokenState,
-    footprint: Footprint | undefined,
-    course: HealthCourse | undefined,
-    sign: 1 | -1,
-  ): void {
-    if (footprint !== undefined) this.sums.add(footprint.network, footprint, sign);
-    if (!isCluster(state)) return;
-    this.health.add(course, sign);
-    this.#counts.clusters += sign;
-    this.#counts.members += sign * state.members.length;
-    if (state.sealedIndex !== undefined) this.#counts.complete += sign;
+  #count(row: UsageRow, sign: 1 | -1): void {
+    const amounts = {
+      baseBytes: row.base_bytes,
+      extraBytes: row.extra_bytes,
+      protectedBytes: row.protected_bytes,
+      permanentBytes: row.permanent_tokens * row.protected_bytes,
+      permanentTokens: row.permanent_tokens,
+    };
+    this.sums.add(row.network, amounts, sign);
+    if (row.health !== null) this.health.add(JSON.parse(row.health) as HealthCourse, sign);
+    if (row.state !== null) this.#counts.clusters += sign;
+    if (row.state === "complete") this.#counts.complete += sign;
+    this.#counts.members += sign * row.member_count;
   }
 }

@@ -11,7 +11,7 @@ import {
 } from "#discovery-api/signed/messages.ts";
 import { isFault } from "#discovery-api/signed/reported-health.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { SignedTokenCluster, TokenCluster } from "../cluster.ts";
+import type { SignedCluster } from "../cluster.ts";
 import type { RuleOutcome, SignedMoment } from "../cluster-rules.ts";
 import type { Rules } from "../rule-inputs.ts";
 import { getWantedSize } from "./current-members.ts";
@@ -28,7 +28,7 @@ const MESSAGE_LENGTH_MAX = 2048;
 /** @throws RefusedError wrong_clock, value_malformed, too_many_members. */
 export function acceptAnnouncement(
   rules: Rules,
-  cluster: SignedTokenCluster,
+  cluster: SignedCluster,
   message: Announcement,
   envelope: Envelope,
   { now, systemNow }: SignedMoment,
@@ -120,7 +120,7 @@ function isIdle({ kind }: Announcement): boolean {
 }
 
 /** Extends the token's lifetime, because a cluster that has a fault and cannot report still needs its token. */
-function postponeExpiry(rules: Rules, { expiresAt }: TokenCluster, now: number): number | undefined {
+function postponeExpiry(rules: Rules, { expiresAt }: SignedCluster, now: number): number | undefined {
   if (expiresAt === undefined) return undefined;
   const lifetimeMs = Math.max(rules.reportTtlMs ?? rules.tokenTtlMs, ANNOUNCEMENT_TTL_MS);
   return Math.max(expiresAt, now + Math.round(lifetimeMs));

@@ -14,16 +14,8 @@ import {
 import { listUnhealthyMembers, REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
 import { isSameFounder, reachesMajority, supersedes } from "#discovery-api/signed/supersedes.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
+import { isSealed, type SignedCluster, type Token, type TokenCluster, type Tombstone } from "../cluster.ts";
 import {
-  isSealed,
-  type SignedTokenCluster,
-  type Token,
-  type TokenCluster,
-  type Tombstone,
-} from "../cluster.ts";
-import {
-  checkSize,
-  createCluster,
   isCluster,
   type RuleOutcome,
   registerMember,
@@ -33,6 +25,7 @@ import {
   toDeletionTombstone,
   VALUES_LENGTH_MAX,
 } from "../cluster-rules.ts";
+import { buildFoundingFields, checkSize } from "../create-cluster.ts";
 import { checkDomain } from "../domain-name.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import { parsePeerUrl } from "../peer-url.ts";
@@ -47,22 +40,14 @@ import { getStoredDescriptor, getStoredReport, readStoredMessage } from "./store
 const SPARE_MEMBERS = 2;
 
 /**
- * Whether the state is a live signed token. This is false for a custom token that took the name before signed tokens
- * existed.
- */
-export function isSignedCluster(state: StoredTokenState): state is SignedTokenCluster {
-  return isCluster(state) && state.signed !== undefined;
-}
-
-/**
  * Whether the cluster should report although nothing has changed. That is the case after the usual interval, or after
  * half of the time from the last report to the token's expiry.
  */
 export function isReportDue(
-  { signed, expiresAt = Number.POSITIVE_INFINITY }: TokenCluster,
+  { signed, expiresAt = Number.POSITIVE_INFINITY }: SignedCluster,
   now: number,
 ): boolean {
-  const at = signed?.reportedAt;
+  const at = signed.reportedAt;
   return at !== undefined && Math.abs(now - at) >= Math.min(REPORT_INTERVAL_MS, (expiresAt - at) / 2);
 }
 
@@ -77,7 +62,8 @@ export function acceptMessage(
   moment: SignedMoment,
 ): RuleOutcome {
   const { message } = request;
-  if (!isSignedCluster(state))
+  // A signed token replaces any other token that has its name, because only it can prove a right to that name.
+  if (state?.kind !== "signed")
     return createSignedToken(rules, isCluster(state) ? undefined : state, request, moment);
   switch (message.purpose) {
     case "descriptor":
@@ -111,11 +97,11 @@ function createSignedToken(
     if (message.foundUntil === 0) checkClock(message, moment);
     checkWindow(message, moment);
   }
-  const { token, size, label, domain, clientPort, srvName } = message;
-  const settings = { size, label, clientPort, srvName, domain };
-  const cluster: SignedTokenCluster = {
-    ...createCluster(rules, token as Token, { ...settings, caller: request.creator() }, moment),
+  const { size, label, domain, clientPort, srvName } = message;
+  const creation = { size, settings: { label, domain, clientPort, srvName }, caller: request.creator() };
+  const cluster: SignedCluster = {
     kind: "signed",
+    ...buildFoundingFields(rules, message.token as Token, creation, moment),
     signed: { registrations: [], ...(message.purpose === "descriptor" && { descriptor: envelope }) },
   };
   if (message.purpose === "descriptor") return { state: cluster, events: 1 };
@@ -130,21 +116,23 @@ function createSignedToken(
  */
 function claimDomain(
   rules: Rules,
-  cluster: SignedTokenCluster,
+  cluster: SignedCluster,
   descriptor: Descriptor,
   request: SignedRequest,
   moment: SignedMoment,
 ): RuleOutcome {
   const { domain } = descriptor;
-  if (cluster.domain !== undefined || domain === undefined || domain !== getStoredReport(cluster)?.domain)
+  if (
+    cluster.settings.domain !== undefined ||
+    domain === undefined ||
+    domain !== getStoredReport(cluster)?.domain
+  )
     return { state: cluster };
   checkClock(descriptor, moment);
   // Claiming a domain needs the same key as creating a token.
   request.creator();
-  return {
-    state: { ...cluster, domain: checkDomain(rules.allowedDomains, domain), expiresAt: undefined },
-    events: 1,
-  };
+  const settings = { ...cluster.settings, domain: checkDomain(rules.allowedDomains, domain) };
+  return { state: { ...cluster, settings, expiresAt: undefined }, events: 1 };
 }
 
 /**
@@ -169,7 +157,7 @@ export function toRegisterRequest(
 }
 
 function acceptRegistration(
-  cluster: SignedTokenCluster,
+  cluster: SignedCluster,
   message: SignedRegistration,
   { envelope, from }: SignedRequest,
   moment: SignedMoment,
@@ -206,7 +194,7 @@ function acceptRegistration(
 
 function acceptReport(
   rules: Rules,
-  cluster: SignedTokenCluster,
+  cluster: SignedCluster,
   report: Report,
   { envelope }: SignedRequest,
   moment: SignedMoment,
@@ -255,7 +243,7 @@ function acceptReport(
 
 function acceptDeletion(
   rules: Rules,
-  cluster: SignedTokenCluster,
+  cluster: SignedCluster,
   deletion: Deletion,
   moment: SignedMoment,
 ): RuleOutcome {
@@ -269,10 +257,10 @@ function acceptDeletion(
  */
 function computeExpiryAfterReport(
   { reportTtlMs }: Rules,
-  { domain, expiresAt = 0 }: TokenCluster,
+  { settings, expiresAt = 0 }: SignedCluster,
   now: number,
 ): number | undefined {
-  if (reportTtlMs === undefined || domain !== undefined) return undefined;
+  if (reportTtlMs === undefined || settings.domain !== undefined) return undefined;
   return Math.max(expiresAt, now + Math.round(reportTtlMs));
 }
 

@@ -9,7 +9,6 @@ import { RefusedError } from "#lib/errors.ts";
 import type { TokenCluster } from "../cluster.ts";
 import { isCluster, type StoredTokenState } from "../cluster-rules.ts";
 import type { SignedRequest } from "../requests.ts";
-import { isSignedCluster } from "./accept-message.ts";
 import { getStoredDescriptor, getStoredReport } from "./stored-messages.ts";
 
 /**
@@ -30,7 +29,7 @@ export function getChallenge(cluster: TokenCluster | undefined, publicUrl = ""):
 export function checkRecipient(state: StoredTokenState, { message, publicUrl }: SignedRequest): void {
   const { purpose, to } = message;
   if (to === undefined) return;
-  const cluster = isSignedCluster(state) ? state : undefined;
+  const cluster = state?.kind === "signed" ? state : undefined;
   const isDeleted = !isCluster(state) && state?.reason === "deleted";
   const mayCreate = purpose === "descriptor" || (purpose === "report" && !isDeleted);
   // Leave a message that cannot change anything to `acceptMessage`, which gives a more helpful response.

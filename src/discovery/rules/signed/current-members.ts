@@ -4,9 +4,17 @@ import { deriveFoundingToken } from "#discovery-api/signed/founding-token.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import { isFault, judgeReport, type ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
-import { hasRegistered, isSealed, listRegisteredVoters, type TokenCluster } from "../cluster.ts";
+import {
+  type DnsMember,
+  type FoundingCluster,
+  hasRegistered,
+  isSealed,
+  listRegisteredVoters,
+  type TokenCluster,
+} from "../cluster.ts";
 import { computeDiscoveryMemberId } from "../member-id.ts";
 import {
+  getSignedMessages,
   getStoredDescriptor,
   getStoredReport,
   listAnnouncements,
@@ -17,8 +25,8 @@ import {
  * Returns the cluster with its founders' final member IDs. For a signed token these depend on all registrations, so the
  * stored IDs are provisional.
  */
-export function withFinalIds(cluster: TokenCluster): TokenCluster {
-  if (cluster.signed === undefined || !isSealed(cluster)) return cluster;
+export function withFinalIds(cluster: FoundingCluster): FoundingCluster {
+  if (cluster.kind !== "signed" || !isSealed(cluster)) return cluster;
   const founders = cluster.signed.registrations.map((each) => readStoredMessage("registration", each));
   const token = deriveFoundingToken(cluster.token, founders);
   return {
@@ -29,16 +37,16 @@ export function withFinalIds(cluster: TokenCluster): TokenCluster {
 
 /** Returns the current members, including learners but not proxies. */
 export function listCurrentMembers(cluster: TokenCluster): readonly ReportedMember[] {
-  return (
-    getStoredReport(cluster)?.members ??
-    listRegisteredVoters(withFinalIds(cluster)).map(({ id, name, peerUrls }) => ({
-      id,
-      name,
-      peerUrls,
-      clientUrls: [],
-      isLearner: false,
-    }))
-  );
+  const reported = getStoredReport(cluster)?.members;
+  if (reported !== undefined) return reported;
+  const voters =
+    cluster.kind === "dns" ? cluster.members.map(toVoter) : listRegisteredVoters(withFinalIds(cluster));
+  return voters.map(({ id, name, peerUrls }) => ({ id, name, peerUrls, clientUrls: [], isLearner: false }));
+}
+
+/** A DNS token never learns etcd's IDs, so the host label stands in for one. */
+function toVoter({ name, peerUrl, hostLabel = name.toLowerCase() }: DnsMember) {
+  return { id: hostLabel, name, peerUrls: [peerUrl] };
 }
 
 export function listCurrentVoters(cluster: TokenCluster): readonly ReportedMember[] {
@@ -47,7 +55,7 @@ export function listCurrentVoters(cluster: TokenCluster): readonly ReportedMembe
 
 /** The number of voting members up to which new machines may join. */
 export function getWantedSize(cluster: TokenCluster): number {
-  return getStoredReport(cluster)?.size ?? cluster.size;
+  return cluster.kind === "dns" ? cluster.members.length : (getStoredReport(cluster)?.size ?? cluster.size);
 }
 
 /** The number of voting members that can still join. */
@@ -56,8 +64,8 @@ export function countVacancies(cluster: TokenCluster): number {
 }
 
 /** Whether the cluster has reported, so that the token describes a running cluster rather than its bootstrap. */
-export function hasReported({ signed }: TokenCluster): boolean {
-  return signed?.report !== undefined;
+export function hasReported(cluster: TokenCluster): boolean {
+  return getSignedMessages(cluster)?.report !== undefined;
 }
 
 /** Whether it is too late for a signed token's founders to register. @param now Milliseconds since 1970. */
@@ -70,11 +78,12 @@ export function hasFoundingEnded(cluster: TokenCluster, now: number): boolean {
  * @param now Milliseconds since 1970.
  */
 export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedVerdict | undefined {
+  if (cluster.kind !== "signed") return undefined;
   const report = getStoredReport(cluster);
-  const isFounded = cluster.signed !== undefined && isSealed(cluster);
   // Include expired announcements here: a fault that has expired without being withdrawn makes the cluster silent.
-  if (report === undefined && !isFounded && !listAnnouncements(cluster, 0).some(isFault)) return undefined;
-  const reportedAt = cluster.signed?.reportedAt ?? 0;
+  if (report === undefined && !isSealed(cluster) && !listAnnouncements(cluster, 0).some(isFault))
+    return undefined;
+  const reportedAt = cluster.signed.reportedAt ?? 0;
   return judgeReport({ report, reportedAt, announcements: listAnnouncements(cluster, now) }, now);
 }
 
@@ -83,6 +92,7 @@ export function assessTokenHealth(cluster: TokenCluster, now: number): ReportedV
  * compute different IDs.
  */
 export function findClusterId(cluster: TokenCluster): string | undefined {
+  if (cluster.kind === "dns") return undefined;
   if (hasReported(cluster)) return getStoredReport(cluster)?.clusterId;
   const founders = listRegisteredVoters(withFinalIds(cluster));
   if (!isSealed(cluster) || !founders.every(hasRegistered)) return undefined;

@@ -2,7 +2,7 @@
 import type { Protection, ProtectionLevel, Side } from "#discovery-api/signed/protection.ts";
 import type { TokenCluster } from "../cluster.ts";
 import { listCurrentMembers } from "./current-members.ts";
-import { getStoredReport, readStoredMessage } from "./stored-messages.ts";
+import { getSignedMessages, getStoredReport, readStoredMessage } from "./stored-messages.ts";
 
 /**
  * Returns the protection levels that other machines encounter on these ports. A member without an agent counts only if
@@ -12,7 +12,7 @@ export function listProtection(cluster: TokenCluster, side: Side): ReadonlySet<P
   const report = getStoredReport(cluster);
   const machines: readonly { readonly protection?: Protection | undefined }[] | undefined =
     report === undefined
-      ? cluster.signed?.registrations.map((each) => readStoredMessage("registration", each))
+      ? getSignedMessages(cluster)?.registrations.map((each) => readStoredMessage("registration", each))
       : report.health?.members;
   const levels = new Set(
     machines?.flatMap(({ protection }) => (protection?.remote ?? protection)?.[side] ?? []),

@@ -8,20 +8,10 @@ import {
   type MessageByPurpose,
   type Purpose,
   type Report,
-  type SignedMessage,
 } from "#discovery-api/signed/messages.ts";
-import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import { assert } from "#lib/assert.ts";
-import type { TokenCluster } from "../cluster.ts";
-
-const parsed = new WeakMap<Envelope, SignedMessage>();
-
-/** Parses a stored envelope, once. Throws if the store has damaged it. */
-export function readAnyMessage(envelope: Envelope): SignedMessage {
-  const message = parsed.get(envelope) ?? parseMessage(envelope.message);
-  parsed.set(envelope, message);
-  return message;
-}
+import type { SignedCluster, TokenCluster } from "../cluster.ts";
+import { readAnyMessage } from "./envelope.ts";
 
 /** @throws InvariantError if the stored message has another purpose. */
 export function readStoredMessage<P extends Purpose>(purpose: P, envelope: Envelope): MessageByPurpose<P> {
@@ -30,19 +20,26 @@ export function readStoredMessage<P extends Purpose>(purpose: P, envelope: Envel
   return message as MessageByPurpose<P>;
 }
 
-/** The token's descriptor. Undefined for an open token, and for a token that was created by a report. */
-export function getStoredDescriptor({ signed }: Pick<TokenCluster, "signed">): Descriptor | undefined {
-  return signed?.descriptor && readStoredMessage("descriptor", signed.descriptor);
+/** Returns undefined unless the token is signed. */
+export function getSignedMessages(cluster: TokenCluster): SignedCluster["signed"] | undefined {
+  return cluster.kind === "signed" ? cluster.signed : undefined;
 }
 
-/** The last report. Undefined for an open token, and until the cluster has reported. */
-export function getStoredReport({ signed }: TokenCluster): Report | undefined {
-  return signed?.report && readStoredMessage("report", signed.report);
+/** A signed token's descriptor. Undefined if the token was created by a report. */
+export function getStoredDescriptor(cluster: TokenCluster): Descriptor | undefined {
+  const envelope = getSignedMessages(cluster)?.descriptor;
+  return envelope && readStoredMessage("descriptor", envelope);
+}
+
+/** A signed token's last report. Undefined until the cluster has reported. */
+export function getStoredReport(cluster: TokenCluster): Report | undefined {
+  const envelope = getSignedMessages(cluster)?.report;
+  return envelope && readStoredMessage("report", envelope);
 }
 
 /** Lists the announcements that are live at `now`, in milliseconds since 1970. Pass 0 to include the expired ones. */
-export function listAnnouncements({ signed }: TokenCluster, now: number): Announcement[] {
-  return (signed?.announcements ?? [])
+export function listAnnouncements(cluster: TokenCluster, now: number): Announcement[] {
+  return (getSignedMessages(cluster)?.announcements ?? [])
     .map((each) => readStoredMessage("announcement", each))
     .filter((each) => isLive(each, now));
 }

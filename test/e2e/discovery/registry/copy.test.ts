@@ -200,7 +200,10 @@ function createTombstoneSource(count: number, halfway?: () => Promise<unknown>):
   async function* tokens(): AsyncGenerator<CopiedToken> {
     for (let n = 0; n < count; n++) {
       if (n === count / 2) await halfway?.();
-      yield { index: 5, state: { token: `token-${n}` as Token, reason: "deleted", at: 1, forgetAt: 2 } };
+      yield {
+        index: 5,
+        state: { kind: "tombstone", token: `token-${n}` as Token, reason: "deleted", at: 1, forgetAt: 2 },
+      };
     }
   }
   return {

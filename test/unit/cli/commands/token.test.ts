@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { getRequestListener } from "@hono/node-server";
 import { expect, onTestFinished, test } from "vitest";
 import { formatTokenList } from "#cli/commands/token/text.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import type { TokenSummary } from "#discovery-api/messages/admin-api.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
@@ -102,7 +103,7 @@ test("token purge only selects the tokens that match all of its filters", async 
   for (const _age of ["6h", "4h", "2h"]) {
     for (const from of ["192.0.2.1", "192.0.3.1", "198.51.100.1"])
       for (const label of ["spam", "production"])
-        await discovery.create({ size: 1, label, caller: { from } });
+        await discovery.create({ size: 1, settings: { label }, caller: { from } });
     clock.now += 2 * 3_600_000;
   }
   for (const from of ["192.0.2.1", "198.51.100.1"]) discovery.storage.countRejection(from, "rate-limit");
@@ -126,9 +127,9 @@ test("token purge keeps a token that was created with a key, unless --include-pr
   clock.now += 3_600_000;
   expect((await runToken("purge", "--older-than=1h", "--yes")).stderr).toContain("keeps 1 protected token");
   await runToken("purge", "--older-than=1h", "--include-protected");
-  expect((await discovery.find(token)).type).toBe("live");
+  expect((await discovery.tokens.find(token)).type).toBe("live");
   await runToken("purge", "--older-than=1h", "--include-protected", "--yes");
-  expect((await discovery.find(token)).type).not.toBe("live");
+  expect((await discovery.tokens.find(token)).type).not.toBe("live");
 });
 
 test.for([
@@ -144,7 +145,7 @@ test.for([
 ] as const)("token list %s shows the tokens %j", async ([flag, labels]) => {
   const { discovery, clock, createToken, put, runToken } = await openService();
   const caller = { from: "192.0.2.1", keyName: "team" };
-  await discovery.create({ size: 1, label: "a", domain: "a.example.com", caller });
+  await discovery.create({ size: 1, settings: { label: "a", domain: "a.example.com" }, caller });
   clock.now += 3_600_000;
   await put(`${await createToken("?size=1&label=b")}/a1`, "m=http://10.0.0.1:2380");
   clock.now += 3_600_000;
@@ -156,9 +157,9 @@ test.for([
 
 test("token extend adds --by to the token's lifetime", async () => {
   const { discovery, runToken } = await openService();
-  const { token, expiresAt = 0 } = await discovery.create({ size: 1 });
+  const { token, expiresAt = 0 } = requireOpen(await discovery.create({ size: 1 }));
   await runToken("extend", token, "--by=90s");
-  expect(await discovery.find(token)).toMatchObject({ cluster: { expiresAt: expiresAt + 90_000 } });
+  expect(await discovery.tokens.find(token)).toMatchObject({ cluster: { expiresAt: expiresAt + 90_000 } });
 });
 
 test.for(["an admin key", "a join URL"])(

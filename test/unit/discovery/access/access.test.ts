@@ -109,7 +109,7 @@ test("only the owner or an admin can delete, and only the owner key's hash is st
   const { path, owner } = await create();
   const other = await create();
   await register(path, "a", 1);
-  expect(JSON.stringify(await discovery.find(path.slice(1) as Token))).not.toContain(owner);
+  expect(JSON.stringify(await discovery.tokens.find(path.slice(1) as Token))).not.toContain(owner);
   for (const target of [`${path}/a1`, path]) {
     for (const key of ["", TEAM, other.owner]) expect(await status("DELETE", target, key)).toBe(401);
     expect(await status("DELETE", target, owner)).toBe(200);
@@ -123,7 +123,7 @@ test("a custom token gets an owner key only on creation, and a recreated one rej
   const first = await create();
   expect(await create()).toBe("");
   expect(await status("DELETE", CUSTOM, first)).toBe(200);
-  await discovery.createCustom("discovery/hidden-name" as Token, 3);
+  await discovery.createCustom("discovery/hidden-name" as Token, { size: 3 });
   expect(await create()).toBe("");
   expect(await status("DELETE", CUSTOM, first)).toBe(401);
   expect(await status("DELETE", "/admin/tokens/discovery%2Fhidden-name", ADMIN)).toBe(200);
@@ -245,7 +245,7 @@ test("extending a token is stored, and also applies to a long poll in progress",
     timeoutMs: 300,
     signal: new AbortController().signal,
   });
-  await discovery.find(token);
+  await discovery.tokens.find(token);
   await discovery.extend(token, HOUR_MS);
   clock.now += HOUR_MS;
   expect(await poll).toMatchObject({ type: "quiet" });

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { ClientAddresses } from "#discovery/access/client-address.ts";
 import type { HttpContext } from "#discovery/http/context.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { ipv6Loopback, loopbackNetwork } from "#test/support/host/features.ts";
 import { requireFound } from "#test/support/lab/binaries.ts";
 import { fakeConnection } from "../http/harness.ts";
@@ -73,8 +74,8 @@ test("a local client is recorded as 127.0.0.1, whichever of the server's address
   await register(second, "127.0.0.2", "a2", "b=http://127.0.0.1:2");
   await register(second, "127.0.0.1", "a3", "c=http://127.0.0.1:3");
   await register(first, "127.0.0.3", "a4", "d=http://127.0.0.1:4");
-  const found = await discovery.find(token.slice(1) as Token);
-  const members = found.type === "live" ? found.cluster.members : [];
+  const found = await discovery.tokens.find(token.slice(1) as Token);
+  const members = found.type === "live" ? requireOpen(found.cluster).members : [];
   expect(members.map(({ from }) => from)).toEqual(["127.0.0.1", "127.0.0.1", "127.0.0.1", "127.0.0.3"]);
 });
 

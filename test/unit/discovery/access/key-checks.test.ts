@@ -17,8 +17,8 @@ const from = "10.0.0.1";
 const TOKENS = {
   open: newCluster(3),
   owned: newCluster(3, { ownerKeyHash: hashKey(OWNER).toString("hex") }),
-  signed: { ...newCluster(3), signed: { registrations: [] } },
-};
+  signed: { ...newCluster(3), kind: "signed", signed: { registrations: [] } },
+} satisfies Record<string, TokenCluster>;
 
 function writeKeys(content: string): string {
   const file = join(createTemporaryFolder(), "keys");

@@ -2,13 +2,13 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { buildClusterRecords, listClusterNames, type Site } from "#discovery/dns/cluster-records.ts";
 import { isName } from "#discovery/dns/zone.ts";
-import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import type { OpenCluster } from "#discovery/rules/cluster.ts";
 import { toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import { FakeDiscovery } from "../support/fake-discovery.ts";
 
 const site: Site = { origin: "t.zone", labels: "id", taken: new Set(["ns.t.zone"]), clientPort: 2379 };
 
-function buildCluster(size: number, values: readonly string[]): TokenCluster {
+function buildCluster(size: number, values: readonly string[]): OpenCluster {
   const discovery = new FakeDiscovery();
   let cluster = discovery.create("t", { size });
   for (const value of values) cluster = discovery.register("t", value);
@@ -34,7 +34,10 @@ test.each([
   "the members at %s, with the token's client port %s, get the client ports %j",
   (peers, clientPort, ports) => {
     const values = peers.split(" ").map((peer, at) => `m${at}=http://${peer}`);
-    const published = toPublishedCluster({ ...buildCluster(values.length, values), clientPort });
+    const published = toPublishedCluster({
+      ...buildCluster(values.length, values),
+      settings: { clientPort },
+    });
     const clients = buildClusterRecords(published, site).find(
       ({ name }) => name === "_etcd-client._tcp.t.zone",
     );

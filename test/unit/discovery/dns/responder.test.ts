@@ -24,7 +24,7 @@ function setUp(options: Partial<ResponderOptions> = {}): { discovery: FakeDiscov
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: ["192.0.2.53"],
-    discovery,
+    tokens: discovery,
     ...options,
   });
   return { discovery, responder };
@@ -266,7 +266,7 @@ test("closing the responder unsubscribes it from the registry", () => {
 test("a custom token has DNS names if its name is a valid lower-case label", async () => {
   const { discovery, responder } = setUp();
   for (const token of ["discovery/blue", "discovery/Red", "other/green"]) {
-    discovery.create(token, { size: 1, kind: "custom" });
+    discovery.create(token, { size: 1, isCustom: true });
     discovery.register(token, "m=http://10.0.0.1:2380");
   }
   const rcode = async (label: string): Promise<string | undefined> =>

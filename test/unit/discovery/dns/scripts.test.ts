@@ -41,7 +41,7 @@ class Session {
         this.#discovery.create(first, {
           size: Number(options["size"]?.[0]),
           ...(options["domain"]?.[0] === undefined ? {} : { domain: options["domain"][0] }),
-          kind: plain.includes("custom") ? "custom" : "minted",
+          isCustom: plain.includes("custom"),
         });
         return "";
       case "register":
@@ -80,7 +80,7 @@ class Session {
         clientPort: Number(options["client-port"]?.[0] ?? 2379),
         nameServers: options["ns"] ?? [],
         nameServerAddresses: options["address"] ?? [],
-        discovery: this.#discovery,
+        tokens: this.#discovery,
       });
       return "";
     } catch (error) {

@@ -281,7 +281,7 @@ test("a cluster's domain is its own if that is served, or else its name in the f
   const [cluster] = registry.clusters.values();
   if (cluster === undefined) throw new Error("the registry is empty");
   expect(dns.getDomain(cluster)).toBe("example.com");
-  const domain = dns.getDomain({ ...cluster, domain: "no-longer-allowed.test" });
+  const domain = dns.getDomain({ ...cluster, settings: { domain: "no-longer-allowed.test" } });
   expect(domain).toMatch(/^\w+\.d\.test$/);
   expect(decode(await udp(at).ask(encodeQuery(`_etcd-server._tcp.${domain}`, "SRV"))).answers).toHaveLength(
     3,

@@ -31,13 +31,13 @@ function primary(registry = new FakeDiscovery(), allowedDomains = ["example.com"
     clientPort: 2379,
     nameServers: [],
     nameServerAddresses: [],
-    discovery: registry,
+    tokens: registry,
   });
   onTestFinished(() => responder.close());
   const logger = createLogger("info", (line) => log.push(JSON.parse(line) as Record<string, unknown>));
   const transfers = new ZoneTransfers({
     responder,
-    discovery: registry,
+    tokens: registry,
     allowed: new Networks([SECONDARY]),
     logger,
   });
@@ -345,19 +345,26 @@ const reportWith = (token: string, clientUrl: string): string =>
   });
 
 test.each([
-  ["has a malformed client URL", reportWith("e".repeat(48), "http://[x:2379")],
-  ["is not JSON", "{"],
-])("a token whose stored report %s is left out, and the others are transferred", async (_name, message) => {
-  const { registry, transfers, log } = primary();
-  const damaged = registry.createExample("e".repeat(48), 1);
-  const signed = { report: { message } } as NonNullable<typeof damaged.signed>;
-  registry.clusters.set(damaged.token, { ...damaged, signed });
-  registry.createExample(TOKEN, 2);
-  const query = encodeQuery("discovery.internal", "AXFR");
-  const records = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)));
-  expect(records.filter(({ type }) => type === "TXT").map(show)).toEqual([expect.stringContaining("size=2")]);
-  expect(log).toMatchObject([
-    { level: "warn", "token-hash": expect.any(String) },
-    { msg: "transferred a zone" },
-  ]);
-});
+  [
+    "has a malformed client URL",
+    reportWith("e".repeat(48), "http://[x:2379"),
+    { "token-hash": expect.any(String) },
+  ],
+  ["is not JSON", "{", { error: expect.stringContaining("is damaged or from a newer version (row 1)") }],
+])(
+  "a token whose stored report %s is left out, and the others are transferred",
+  async (_name, message, fields) => {
+    const { registry, transfers, log } = primary();
+    const damaged = registry.createExample("e".repeat(48), 1);
+    const signed = { registrations: [], report: { key: "", signature: "", message } };
+    registry.clusters.set(damaged.token, { ...damaged, kind: "signed", signed });
+    registry.createExample(TOKEN, 2);
+    const query = encodeQuery("discovery.internal", "AXFR");
+    const records = decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)));
+    expect(records.filter(({ type }) => type === "TXT").map(show)).toEqual([
+      expect.stringContaining("size=2"),
+    ]);
+    expect(transfers.omittedTokens).toBe(1);
+    expect(log).toMatchObject([{ level: "warn", ...fields }, { msg: "transferred a zone" }]);
+  },
+);

@@ -11,7 +11,7 @@ type Ask = (from: string, name: string) => DnsReply | Promise<DnsReply>;
 function setUp(rateLimit = 0): { discovery: FakeDiscovery; queries: UdpQueries; ask: Ask } {
   const discovery = new FakeDiscovery();
   const zones = { zones: ["z"], allowedDomains: [], nameServers: [], nameServerAddresses: [] };
-  const queries = new UdpQueries(new Responder({ ...zones, clientPort: 2379, discovery }), rateLimit);
+  const queries = new UdpQueries(new Responder({ ...zones, clientPort: 2379, tokens: discovery }), rateLimit);
   return {
     discovery,
     queries,

@@ -33,7 +33,7 @@ async function open() {
     const key = new TokenKey();
     let sequence = 0;
     const found = async () => {
-      const lookup = await discovery.find(key.token as Token);
+      const lookup = await discovery.tokens.find(key.token as Token);
       if (lookup.type !== "live") throw new Error("the token is gone");
       return lookup;
     };

@@ -14,9 +14,6 @@ function withMethods(replaced: Partial<Discovery>): (discovery: Discovery) => Di
   return (discovery) =>
     new Proxy(discovery, {
       get(target, name) {
-        // `findInTurn` would otherwise call the real `find`.
-        if (name === "findInTurn" && replaced.find !== undefined)
-          return (token: Token) => replaced.find?.(token);
         if (name in replaced) return Reflect.get(replaced, name) as unknown;
         const value: unknown = Reflect.get(target, name);
         return typeof value === "function" ? (value.bind(target) as unknown) : value;
@@ -30,7 +27,7 @@ test("/health says OK, or 503 with the reason", async () => {
   const { app, discovery } = await openHarness();
   const healthy = await app.request("/health");
   expect([healthy.status, await healthy.text()]).toEqual([200, "OK"]);
-  expect((await discovery.stats()).clusters).toBe(0);
+  expect((await discovery.tokens.stats()).clusters).toBe(0);
   const ill = await (await openHarness({ wrap: withMethods({ checkWritable: diskFull }) })).app.request(
     "/health",
   );
@@ -61,7 +58,8 @@ test("concurrent /metrics requests share one collection, and a later request get
     made++;
     return Promise.resolve({ complete: 0, clusters: made, members: 0, bytes: 0 });
   };
-  const { app } = await openHarness({ wrap: withMethods({ stats }) });
+  const { app, discovery } = await openHarness();
+  vi.spyOn(discovery.tokens, "stats").mockImplementation(stats);
   const clusters = async (): Promise<string> =>
     /\{of="clusters"\} (\d+)/.exec(await (await app.request("/metrics")).text())?.[1] ?? "";
   expect(await Promise.all([clusters(), clusters(), clusters()])).toEqual(["1", "1", "1"]);
@@ -140,7 +138,8 @@ test("a storage failure is reported with a 4xx to a member, with 503 to everyone
     "1",
     "the disk is full\n",
   ]);
-  const unreadable = await openHarness({ wrap: withMethods({ find: diskFull }) });
+  const unreadable = await openHarness();
+  vi.spyOn(unreadable.discovery.tokens, "find").mockImplementation(diskFull);
   const read = await unreadable.app.request(token);
   expect([read.status, read.headers.get("retry-after")]).toEqual([503, "1"]);
   expect(await readJson(read)).toMatchObject({ errorCode: 300, cause: "the disk is full" });
@@ -156,9 +155,8 @@ test("a full disk is not logged for every failed request", async () => {
 });
 
 test('an unexpected error is logged in full, and the client gets only "internal error"', async () => {
-  const broken = await openHarness({
-    wrap: withMethods({ find: () => Promise.reject(new TypeError("x is undefined")) }),
-  });
+  const broken = await openHarness();
+  vi.spyOn(broken.discovery.tokens, "find").mockRejectedValue(new TypeError("x is undefined"));
   const answer = await readRejection(broken.app.request("/0123456789abcdef0123456789abcdef"));
   expect(answer).toEqual({ status: 503, errorCode: 300, cause: "internal error" });
   expect(broken.logged.join("")).toContain("TypeError: x is undefined");

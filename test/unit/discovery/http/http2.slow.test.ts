@@ -347,7 +347,7 @@ describe("the HTTP/2 server", () => {
     expect((await client.request("PUT", `${path}/a1`, null)).status).toBe(408);
     expect(await poll.answer).toMatchObject({ status: 200, text: "", resetCode: CANCEL });
     expect((await client.request("PUT", `${path}/a1`, encodeRegistration(M1))).status).toBe(201);
-    expect(await discovery.find(path.slice(1) as Token)).toMatchObject({ index: 3 });
+    expect(await discovery.tokens.find(path.slice(1) as Token)).toMatchObject({ index: 3 });
   });
 });
 

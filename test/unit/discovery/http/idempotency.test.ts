@@ -55,6 +55,29 @@ test.each([
   });
 });
 
+// quorate 0.6.0 computed these values. Never update them, because stored tokens depend on them.
+test.each([
+  ["", "c9f2fe390c815ebf"],
+  ["size=&label=&client-port=&srv-name=&member=", "c9f2fe390c815ebf"],
+  ["size=5&label=Blue&client-port=04001", "d427260a00934426"],
+  ["domain=Infra.Example.COM.&srv-name=Main", "5e2ebb6b4d473704"],
+  ["domain=infra.example.com&srv-name=main", "a8d006b335fc2585"],
+  ["member=b=http://10.0.0.2:2380&member=A=http://10.0.0.1:2380", "be1a2ef70ad255a1"],
+])("/new?%s has the same hashes and owner key as in version 0.6", async (query, parametersHash) => {
+  const { create, discovery } = await open({
+    allowedDomains: ["example.com"],
+    access: { requireOwnerKey: true },
+  });
+  expect((await create(query)).ownerKey).toBe("fc5f468a64a9d78a73e7be91d4d0f5b8ea6431a7bf2371c1");
+  expect((await discovery.tokens.list({ limit: 1 })).clusters).toMatchObject([
+    {
+      idempotencyHash: "205bb95e9f7606617e10d10a52989a1d",
+      ownerKeyHash: "286cc9baf332c648cd512298ecd47be9131ac8e46d883b968acb1dbf09b17c1d",
+      parametersHash,
+    },
+  ]);
+});
+
 test.each(["", "s".repeat(31), "s".repeat(256), `${KEY}, ${KEY}`])("the key %j gets 400", async (key) => {
   const { create } = await open();
   const { status, text } = await create("", key);
@@ -97,7 +120,7 @@ test("a repeated request returns the owner key again, and neither key is stored 
   expect(ownerKey).toMatch(/^[0-9a-f]{48}$/);
   expect((await create()).ownerKey).toBe(ownerKey);
   await create("size=5");
-  const kept = JSON.stringify([await discovery.list({ limit: 1 }), logged]);
+  const kept = JSON.stringify([await discovery.tokens.list({ limit: 1 }), logged]);
   for (const secret of [KEY, ownerKey]) expect(kept).not.toContain(secret);
   expect((await app.request(url, { method: "DELETE", headers: toBearerHeader(ownerKey ?? "") })).status).toBe(
     200,

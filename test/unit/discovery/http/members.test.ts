@@ -2,19 +2,21 @@
 
 import { describe, expect, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
-import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { editMemberList } from "#discovery/rules/dns-token.ts";
+import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { editMemberList, requireEditable } from "#discovery/rules/dns-token.ts";
 import { TokenClient } from "#discovery-api/client/token-client.ts";
 import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
-import { NOW, newCluster, rules } from "../support/make.ts";
+import { newCluster, newDnsCluster, rules } from "../support/make.ts";
+import { withOldFounders } from "../support/old-tokens.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { form, type HarnessOptions, openHarness, readRejection } from "./harness.ts";
 import { openServer } from "./socket.ts";
 
 const TWO = "member=a=http://10.0.0.1:2380&member=b=http://10.0.0.2:2380";
-const getDomain = ({ domain, token }: TokenCluster): string => domain ?? `${toHashedLabel(token)}.zone.test`;
+const getDomain = ({ settings, token }: TokenCluster): string =>
+  settings.domain ?? `${toHashedLabel(token)}.zone.test`;
 
 async function openToken(query = TWO, options: HarnessOptions = {}) {
   const allowedDomains = ["example.com"];
@@ -23,9 +25,9 @@ async function openToken(query = TWO, options: HarnessOptions = {}) {
   const created = await app.request(`/new?${query}`);
   const path = new URL(await created.text()).pathname;
   const zones = { zones: ["zone.test"], allowedDomains, nameServers: [], nameServerAddresses: [] };
-  const responder = new Responder({ ...zones, discovery, clientPort: 2379 });
+  const responder = new Responder({ ...zones, tokens: discovery.tokens, clientPort: 2379 });
   const read = async (): Promise<TokenCluster> => {
-    const found = await discovery.find(path.slice(1) as Token);
+    const found = await discovery.tokens.find(path.slice(1) as Token);
     if (found.type !== "live") throw new Error(`the token is ${found.type}`);
     return found.cluster;
   };
@@ -172,13 +174,12 @@ test.for([1, 3])("/new rejects two members for a size of %i", async (size) => {
 });
 
 test("a member cannot take the name of a name server", () => {
-  const cluster = newCluster(1, {
-    domain: "example.com",
-    members: [{ name: "a", peerUrl: "http://10.0.0.1:1" }],
+  const cluster = newDnsCluster([{ name: "a", peerUrl: "http://10.0.0.1:1" }], {
+    settings: { domain: "example.com" },
   });
   const reserving = { ...rules(), reservedNames: new Set(["ns.example.com"]) };
   const edit = { name: "NS", peerUrl: "http://10.0.0.2:1" };
-  expect(() => editMemberList(reserving, cluster, edit, { now: NOW, nextIndex: 9 })).toThrow("name server");
+  expect(() => editMemberList(reserving, cluster, edit)).toThrow("name server");
 });
 
 test("concurrent removals leave one member", async () => {
@@ -234,7 +235,7 @@ describe("etcd's discovery protocols", () => {
   test("v2 fails at its first read with both ways out, and cannot change the token", async () => {
     const { app, path, put, read } = await openToken();
     const before = await read();
-    const ownWatch = `/a?wait=true&waitIndex=${before.members[0]?.createdIndex}`;
+    const ownWatch = `/a?wait=true&waitIndex=${before.createdIndex + 1}`;
     for (const rest of ["/_config/size", "", "?wait=true&status", ownWatch])
       expect((await readRejection(app.request(path + rest))).cause).toMatch(ADVICE);
     expect((await put(`${path}/a`, "a=http://10.0.0.1:2380")).status).toBe(403);
@@ -267,13 +268,10 @@ describe("etcd's discovery protocols", () => {
 });
 
 describe("a token of version 0.5", () => {
-  const listed = newCluster(1, { members: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] });
-  const old = {
-    ...listed,
-    members: listed.members.map((member) => ({ ...member, id: "8e9e05c5" as MemberId, name: "my_node" })),
-  };
+  const founder = { id: "8e9e05c5", name: "my_node", peerUrl: "http://10.0.0.1:2380" };
+  const old = withOldFounders(newCluster(1), [founder]);
   const edit = (cluster: TokenCluster, name: string, peerUrl: string): TokenCluster =>
-    editMemberList(rules(), cluster, { name, peerUrl }, { now: NOW, nextIndex: 9 }).cluster;
+    editMemberList(rules(), requireEditable(cluster), { name, peerUrl }).cluster;
 
   test("keeps a moved member's host name, and gives it to no other member", async () => {
     const { listRecords } = await openToken();
@@ -286,13 +284,10 @@ describe("a token of version 0.5", () => {
     expect(() => edit(old, "8E9E05C5", "http://10.0.0.3:2380")).toThrow('taken by member "my_node"');
   });
 
-  test.for<[string, Partial<TokenCluster>]>([
-    ["lists only some members", { size: 3, sealedIndex: undefined }],
-    [
-      "has a founder that registered",
-      { members: old.members.map((member) => ({ ...member, from: "10.0.0.1" })) },
-    ],
-  ])("stays open if it %s", ([, changes]) => {
-    expect(() => edit({ ...old, ...changes }, "b", "http://10.0.0.2:2380")).toThrow("an open token");
+  test.for<[string, TokenCluster]>([
+    ["lists only some members", withOldFounders(newCluster(3), [founder])],
+    ["has a founder that registered", withOldFounders(newCluster(1), [{ ...founder, from: "10.0.0.1" }])],
+  ])("stays open if it %s", ([, cluster]) => {
+    expect(() => edit(cluster, "b", "http://10.0.0.2:2380")).toThrow("an open token");
   });
 });

@@ -1,5 +1,11 @@
 /** `/new` responds with a token's URL, or with a plain-text error if the request is invalid. */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { NAMED_SETTINGS } from "#discovery/http/parameters.ts";
+import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import { requireLive } from "#discovery/rules/cluster-rules.ts";
+import { computeFootprint } from "#discovery/rules/footprint.ts";
+import { listClusters } from "../support/make.ts";
+import { OTHER_SETTINGS, SAMPLE_SETTINGS } from "../support/sample-settings.ts";
 import { fakeConnection, openHarness, readJson } from "./harness.ts";
 
 test.each(["GET", "PUT", "POST"])("%s /new returns a URL as text without a newline", async (method) => {
@@ -16,7 +22,7 @@ test.each(["HEAD", "DELETE", "OPTIONS", "PATCH", "TRACER"])("%s /new creates no 
   const response = await app.request("/new", { method });
   expect(response.status).toBe(method === "OPTIONS" ? 204 : 405);
   expect(response.headers.get("allow")).toBe("GET, PUT, POST, OPTIONS");
-  expect((await discovery.stats()).clusters).toBe(0);
+  expect((await discovery.tokens.stats()).clusters).toBe(0);
 });
 
 test.each([
@@ -57,7 +63,7 @@ test.each([
   const text = await response.text();
   expect(text).toContain(message);
   expect(text.endsWith("\n")).toBe(true);
-  expect((await discovery.stats()).clusters).toBe(0);
+  expect((await discovery.tokens.stats()).clusters).toBe(0);
 });
 
 test("--max-size limits the size of a new token", async () => {
@@ -171,6 +177,37 @@ test.each(["?size=", "?size"])("/new%s creates a token for three members", async
   const { app, createToken } = await openHarness();
   const response = await app.request(`${await createToken(query)}/_config/size`);
   expect(await response.json()).toMatchObject({ node: { value: "3" } });
+});
+
+describe.for(NAMED_SETTINGS)("the setting $parameter", ({ field, parameter }) => {
+  const sample = new Map(Object.entries(SAMPLE_SETTINGS)).get(field);
+  const other = new Map(Object.entries(OTHER_SETTINGS)).get(field);
+
+  /** Calls `/new` on a new service, always with the same idempotency key, and returns the stored record. */
+  async function create(value?: typeof sample): Promise<TokenCluster> {
+    const { app, registry } = await openHarness({ allowedDomains: ["example.com"] });
+    const query = value === undefined ? "" : `${parameter}=${encodeURIComponent(value)}`;
+    const headers = { "Idempotency-Key": "8e0f5a1c-77b2-4c0e-9d35-0b6f1e2a4c98" };
+    const response = await app.request(`/new?${query}`, { headers });
+    expect(await response.text()).toMatch(/^http:/);
+    const [cluster] = await listClusters(registry);
+    return requireLive(cluster);
+  }
+
+  test("reaches the token's record", async () => {
+    expect((await create(sample)).settings).toEqual({ [field]: sample });
+  });
+
+  test("changes the hash of the parameters", async () => {
+    const clusters = [await create(), await create(sample), await create(other)];
+    expect(new Set(clusters.map(({ parametersHash }) => parametersHash)).size).toBe(3);
+  });
+
+  test("counts against the storage limit", async () => {
+    const plain = computeFootprint(await create());
+    const { baseBytes } = computeFootprint(await create(sample));
+    expect(baseBytes - plain.baseBytes).toBeGreaterThanOrEqual(String(sample).length);
+  });
 });
 
 test.each([1, 65_535])("/new accepts client-port=%i", async (port) => {

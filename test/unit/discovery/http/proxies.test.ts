@@ -23,7 +23,7 @@ test("the token's page lists the proxies, and says which ones it cannot see", as
 test("the status and the token list count the proxies, and report no problem", async () => {
   const { app, path, discovery, clock } = await openWithProxies();
   expect(await (await app.request(`${path}?status`)).json()).toMatchObject({ proxy_count: 2, warnings: [] });
-  const { clusters } = await discovery.list({ limit: 1 });
+  const { clusters } = await discovery.tokens.list({ limit: 1 });
   const tokens = clusters.map((cluster) => summarizeToken(cluster, clock.now));
   expect(formatTokenList(tokens, clock.now)).toMatch(/complete +3\/3, 2 proxies .* -$/);
 });

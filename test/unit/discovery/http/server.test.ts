@@ -422,5 +422,5 @@ test.each([
   const wire = await harness.connect();
   wire.write(bytes);
   expect(await wire.closed).toMatch(/^(?:HTTP\/1\.1 408 Request Timeout\r\n.*"errorCode":209.*)?$/s);
-  expect(harness.discovery.index).toBe(1);
+  expect(harness.discovery.tokens.index).toBe(1);
 });

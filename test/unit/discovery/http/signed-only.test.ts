@@ -4,6 +4,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { registerV3 } from "#discovery-api/client/v3/protocol.ts";
 import { openDiscoveryRpc } from "#discovery-api/client/v3/rpc.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
+import { requireSigned } from "../support/make.ts";
 import { descriptor, registration } from "../support/signed-messages.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { openServer } from "./socket.ts";
@@ -15,14 +16,14 @@ async function open(exists: boolean) {
     server.app.request(`/${key.token}?signed`, { method: "POST", body: JSON.stringify(key.sign(message)) });
   const { now } = server.clock;
   if (exists) for (const message of [descriptor(now), registration(now, 1)]) await post(message);
-  const find = () => server.discovery.find(key.token as Token);
+  const find = () => server.discovery.tokens.find(key.token as Token);
   const before = await find();
   expect(before.type).toBe(exists ? "live" : "unknown");
   const expectUnchanged = async () => {
     expect(await find()).toEqual(before);
-    expect((await server.discovery.list({ limit: 9 })).clusters).toHaveLength(exists ? 1 : 0);
+    expect((await server.discovery.tokens.list({ limit: 9 })).clusters).toHaveLength(exists ? 1 : 0);
   };
-  const id = before.type === "live" ? before.cluster.members[0]?.id : "a1";
+  const id = before.type === "live" ? requireSigned(before.cluster).members[0]?.id : "a1";
   return { ...server, key, token: key.token, id, expectUnchanged };
 }
 

@@ -12,6 +12,7 @@ import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { CLOCK_SKEW_MAX_MS, type Envelope, type SignedState } from "#discovery-api/signed/messages.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
+import { requireSigned } from "../support/make.ts";
 import {
   DAY_MS,
   descriptor,
@@ -322,7 +323,7 @@ test("with --new-key, only a message that creates the token needs the key, and n
   expect(await send(descriptor(now), { credential: TEAM })).toBe(200);
   for (const message of [descriptor(now), registration(now, 1), report(now, 1)])
     expect(await send(message)).toBe(200);
-  expect(await discovery.find(key.token as Token)).toMatchObject({ cluster: { createdBy: "team" } });
+  expect(await discovery.tokens.find(key.token as Token)).toMatchObject({ cluster: { createdBy: "team" } });
   expect((await app.request(path, { method: "DELETE", headers: toBearerHeader(TEAM) })).status).toBe(401);
   expect(await send({ purpose: "deletion", time: now })).toBe(200);
 });
@@ -343,7 +344,7 @@ test("an admin key shows, extends and deletes a signed token, and a replay does 
 
 test("a signed message takes the name of a custom token from before signed tokens", async () => {
   const { key, send, read, discovery, now } = await open();
-  await discovery.createCustom(key.token as Token, 1);
+  await discovery.createCustom(key.token as Token, { size: 1 });
   expect([(await read()).status, await send(descriptor(now)), (await read()).status]).toEqual([
     404, 200, 200,
   ]);
@@ -389,9 +390,12 @@ test("a signed token does not claim to wait for founders after its founding wind
 
 test("a signed token's DNS name finds it again after a deletion and an adoption", async () => {
   const { key, send, discovery, clock, now } = await open();
-  const find = async () => (await discovery.findByLabel(computeHashedLabel(key.token) ?? ""))?.size;
+  const find = async () => {
+    const cluster = await discovery.tokens.findByLabel(computeHashedLabel(key.token) ?? "");
+    return cluster && requireSigned(cluster).size;
+  };
   await send(descriptor(now));
-  expect([await find(), await discovery.findByLabel(key.token)]).toEqual([3, undefined]);
+  expect([await find(), await discovery.tokens.findByLabel(key.token)]).toEqual([3, undefined]);
   await send({ purpose: "deletion", time: now });
   expect(await find()).toBeUndefined();
   await send(descriptor(++clock.now, { size: 5, foundUntil: 0 }));
@@ -411,7 +415,7 @@ test("the page, the admin list and DNS show the members of the latest report", a
   const page = await (await app.request(path, { headers: { accept: "text/html" } })).text();
   expect(page).toMatch(/2 of 3 members[^]*&lt;i&gt;[^]*Learner[^]*m2[^]*never expire</);
   expect(page).not.toContain("10.0.0.1:");
-  const found = await discovery.find(key.token as Token);
+  const found = await discovery.tokens.find(key.token as Token);
   if (found.type !== "live") throw new Error("the token is gone");
   expect(summarizeToken(found.cluster, discovery.systemNow())).toMatchObject({
     registered: 2,

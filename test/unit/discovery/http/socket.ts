@@ -37,7 +37,7 @@ export async function openServer(
     onClientLimit: () => undefined,
     grpcMethods: harness.grpcMethods,
     waitTimeoutMs: options.waitTimeoutMs ?? 50_000,
-    index: () => harness.discovery.index,
+    index: () => harness.discovery.tokens.index,
     logger: createLogger("debug", (line) => harness.logged.push(line)),
     tls: undefined,
     ...listen,

@@ -93,7 +93,7 @@ test("a founder that version 0.5 listed counts as registered, but not as waiting
   const { token } = await storeOldToken(registry, {
     size: 3,
     members: listMembers(1),
-    domain: "e.example.com",
+    settings: { domain: "e.example.com" },
   });
   const status = (await (await app.request(`/${token}?status`)).json()) as TokenStatus;
   expect(status).toMatchObject({ kind: "open", members: [{ unconfirmed: true }] });

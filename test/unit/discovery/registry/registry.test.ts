@@ -1,16 +1,17 @@
 /** The contract of `Registry`, which runs once for each store. */
+
+import assert from "node:assert/strict";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Decide, ExpiredTokens, Registry } from "#discovery/registry/registry.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
-  createCluster,
-  createCustomCluster,
-  isCluster,
   type RegistrationPlan,
   registerMember,
-  rejectMissingToken,
+  requireLive,
+  requireOpen,
   toDeletionTombstone,
 } from "#discovery/rules/cluster-rules.ts";
+import { createCluster, createCustomCluster } from "#discovery/rules/create-cluster.ts";
 import { tokenToKey } from "#discovery/rules/dns-label.ts";
 import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 import type { CreateRequest, RegisterRequest } from "#discovery/rules/requests.ts";
@@ -50,23 +51,29 @@ async function open(folder = createTemporaryFolder(), zoneSettings?: string) {
   return { registry, peer, restart };
 }
 
-function mint(registry: Registry, wanted: Partial<CreateRequest> = {}, now = NOW): Promise<TokenCluster> {
+async function mint(
+  registry: Registry,
+  wanted: Partial<CreateRequest> = {},
+  now = NOW,
+): Promise<TokenCluster> {
   const token = String(++minted).padStart(32, "0") as Token;
-  return registry.insert((nextIndex) =>
-    createCluster(rules(), token, { size: 3, ...wanted }, { now, nextIndex }),
-  );
+  const decide: Decide<TokenCluster> = (_state, nextIndex) => {
+    const cluster = createCluster(rules(), token, { size: 3, ...wanted }, { now, nextIndex });
+    return { result: cluster, states: [cluster], events: 1 };
+  };
+  return (await registry.update(token, decide, { isNew: true })).result;
 }
 
 function createCustom(registry: Registry, token = CUSTOM) {
   return registry.update(token, (_state, nextIndex) => {
-    const cluster = createCustomCluster(rules(), token, 3, undefined, { now: NOW, nextIndex });
+    const cluster = createCustomCluster(rules(), token, { size: 3 }, undefined, { now: NOW, nextIndex });
     return { result: cluster, states: [cluster], events: 1 };
   });
 }
 
 function register(registry: Registry, token: Token, n: number, changes: Partial<RegisterRequest> = {}) {
   return registry.update(token, (state, nextIndex) => {
-    const plan = registerMember(isCluster(state) ? state : rejectMissingToken(state), request(n, changes), {
+    const plan = registerMember(requireOpen(requireLive(state)), request(n, changes), {
       now: NOW,
       nextIndex,
     });
@@ -75,8 +82,10 @@ function register(registry: Registry, token: Token, n: number, changes: Partial<
 }
 
 function deleteToken(registry: Registry, token: Token) {
-  const tombstone = toDeletionTombstone(rules(), { token }, NOW);
-  return registry.update(token, () => ({ result: tombstone, states: [tombstone], events: 1 }));
+  return registry.update(token, (state) => {
+    const tombstone = toDeletionTombstone(rules(), requireLive(state), NOW);
+    return { result: tombstone, states: [tombstone], events: 1 };
+  });
 }
 
 async function sweep<T>(
@@ -124,7 +133,9 @@ describe("reading the registry", () => {
 
   test("after a restart returns the same tokens, counts, time and serial", async () => {
     const { registry, restart } = await open();
-    const { token } = await mint(registry, { domain: "example.com", clientPort: 4001, srvName: "blue" });
+    const { token } = await mint(registry, {
+      settings: { domain: "example.com", clientPort: 4001, srvName: "blue" },
+    });
     await createCustom(registry);
     const tombstone = (await deleteToken(registry, CUSTOM)).result;
     const { result, index } = await register(registry, token, 1, {
@@ -162,7 +173,7 @@ describe("reading the registry", () => {
     const many = selectByStore({ sqlite: made, etcd: byKey });
     const [changed, deleted] = many.slice(-2) as [TokenCluster, TokenCluster];
     const seen: PublishedCluster[] = [];
-    for await (const cluster of (await peer.readVersion()).all(() => {}))
+    for await (const cluster of (await peer.readVersion(assert.ifError)).all())
       if (seen.push(cluster) === 1)
         await Promise.all([
           register(registry, changed.token, 1),
@@ -246,7 +257,7 @@ describe("a domain", () => {
     const { registry, peer } = await open();
     const domain = "example.com";
     const outcomes = await Promise.allSettled(
-      [registry, peer, registry].map((each) => mint(each, { domain })),
+      [registry, peer, registry].map((each) => mint(each, { settings: { domain } })),
     );
     expect(outcomes.filter(({ status }) => status === "rejected")).toMatchObject(
       range(2).map(() => ({ reason: { code: "domain_taken" } })),
@@ -255,12 +266,12 @@ describe("a domain", () => {
     expect(await listClusters(peer)).toMatchObject([{ token: owner }]);
     await deleteToken(registry, owner);
     expect(await peer.findDomainOwner(domain)).toBeUndefined();
-    expect((await mint(peer, { domain })).token).toBe(await registry.findDomainOwner(domain));
+    expect((await mint(peer, { settings: { domain } })).token).toBe(await registry.findDomainOwner(domain));
   });
 
   test("is below another domain only at a label boundary", async () => {
     const { registry, peer } = await open();
-    await mint(registry, { domain: "a.b-c.example.com" });
+    await mint(registry, { settings: { domain: "a.b-c.example.com" } });
     for (const above of ["com", "b-c.example.com"])
       expect([await peer.hasDomainBelow(above), await peer.findDomainOwner(above)]).toEqual([
         true,
@@ -281,10 +292,10 @@ test.for([
     const { token } = await mint(registry);
     const decide: Decide<RegistrationPlan> = (state, nextIndex) => {
       const v3 = request(1, { token, protocol: "v3" });
-      const plan = registerMember(state as TokenCluster, v3, { now: NOW, nextIndex });
-      return { result: plan, states: [plan.cluster], events: 1 };
+      const plan = registerMember(requireOpen(requireLive(state)), v3, { now: NOW, nextIndex });
+      return { result: plan, states: [plan.cluster], events: 1, registered: plan.member };
     };
-    await registry.register(token, decide, stopping);
+    await registry.update(token, decide, { stopping });
     await registry.settled();
     expect(await peer.read(token, "current")).toMatchObject({ state: { members: [{ answered }] } });
   },
@@ -295,7 +306,7 @@ describe("housekeeping", () => {
     const { registry } = await open();
     const young = await mint(registry, {}, NOW + 1);
     const old = await mint(registry);
-    await mint(registry, { domain: "example.com" });
+    await mint(registry, { settings: { domain: "example.com" } });
     const expired = (ms: number, limit: number) =>
       sweep(registry, (due) => due.listExpired(NOW + HOUR_MS + ms, limit));
     expect([await expired(-1, 9), await expired(0, 9), await expired(1, 1), await expired(1, 9)]).toEqual([

@@ -3,7 +3,7 @@
  * service.
  */
 import { expect, test } from "vitest";
-import type { TokenCluster } from "#discovery/rules/cluster.ts";
+import type { SignedCluster } from "#discovery/rules/cluster.ts";
 import { applyExpiry, type RuleOutcome, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
@@ -20,7 +20,7 @@ import { ANNOUNCEMENT_TTL_MS, CLOCK_SKEW_MAX_MS } from "#discovery-api/signed/me
 import { parseMessage } from "#discovery-api/signed/parse-message.ts";
 import { REPORT_INTERVAL_MS } from "#discovery-api/signed/reported-health.ts";
 import type { Unsigned } from "#discovery-api/signed/token-key.ts";
-import { catchRejection, NOW, rules } from "../support/make.ts";
+import { catchRejection, NOW, requireSigned, rules } from "../support/make.ts";
 import {
   announcement,
   DAY_MS,
@@ -45,8 +45,8 @@ class SignedToken {
     this.rules = rules({ tokenTtlMs: DAY_MS, ...changes });
   }
 
-  get cluster(): TokenCluster {
-    return this.state as TokenCluster;
+  get cluster(): SignedCluster {
+    return requireSigned(this.state);
   }
 
   send(unsigned: Unsigned): RuleOutcome {
@@ -124,7 +124,7 @@ test("a report drops the announcements that have expired", () => {
   for (const message of [report(NOW, 1), announcement(NOW, 1), announcement(NOW + 1, 2)]) token.send(message);
   token.now += ANNOUNCEMENT_TTL_MS;
   token.send(report(token.now, 2));
-  expect(token.cluster.signed?.announcements).toMatchObject([{ message: expect.stringContaining("m2") }]);
+  expect(token.cluster.signed.announcements).toMatchObject([{ message: expect.stringContaining("m2") }]);
 });
 
 test("a crowd of waiting spares leaves half of the slots to members without a quorum", () => {
@@ -136,7 +136,7 @@ test("a crowd of waiting spares leaves half of the slots to members without a qu
   expect(token.reject(announcement(NOW, 6, "no-quorum"))).toBe("too_many_members");
   for (const n of [1, 15]) token.send(announcement(NOW + 1, n));
   expect(token.reject(announcement(NOW + 2, 1))).toBe("too_many_members");
-  expect(token.cluster.signed?.announcements).toHaveLength(10);
+  expect(token.cluster.signed.announcements).toHaveLength(10);
 });
 
 test("an announcement that is old, postdated or long is rejected", () => {
@@ -158,7 +158,7 @@ test("an announcement may be almost expired, a minute ahead, or 2048 characters 
   padded.padding = "x".repeat(2048 - JSON.stringify(padded).length);
   for (const each of [announcement(NOW - ANNOUNCEMENT_TTL_MS + 1, 1), announcement(NOW + 60_000, 2), padded])
     token.send(each);
-  expect(token.cluster.signed?.announcements).toHaveLength(3);
+  expect(token.cluster.signed.announcements).toHaveLength(3);
 });
 
 test("a report from a clock that is ahead cannot revive a deleted token, even with a short --token-ttl", () => {

@@ -1,12 +1,7 @@
 /** Compares the rules with a simple reference model, on random requests. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import {
-  isSealed,
-  listRegisteredVoters,
-  type MemberId,
-  type TokenCluster,
-} from "#discovery/rules/cluster.ts";
+import { isSealed, listRegisteredVoters, type MemberId, type OpenCluster } from "#discovery/rules/cluster.ts";
 import { confirmFounder, registerMember } from "#discovery/rules/cluster-rules.ts";
 import { findPollResult } from "#discovery/rules/poll-result.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
@@ -100,7 +95,7 @@ function tryStep(work: () => string): string {
   }
 }
 
-function checkInvariants(cluster: TokenCluster, model: Model): void {
+function checkInvariants(cluster: OpenCluster, model: Model): void {
   const indexes = cluster.members.map((member) => member.createdIndex);
   expect(indexes).toEqual(model.nodes.map((node) => node.index));
   expect(indexes).toEqual(indexes.toSorted((a, b) => a - b));

@@ -1,19 +1,27 @@
 /** One test for each rule in docs/reference/protocol.md. */
-import { describe, expect, test } from "vitest";
-import { isSealed, type MemberId, type Token, type TokenCluster } from "#discovery/rules/cluster.ts";
+import { describe, expect, expectTypeOf, test } from "vitest";
+import {
+  type DnsCluster,
+  isSealed,
+  isTokenRecord,
+  type MemberId,
+  type OpenCluster,
+  type Token,
+} from "#discovery/rules/cluster.ts";
 import {
   applyExpiry,
   confirmFounder,
-  createCustomCluster,
   EXTRAS_MAX,
   isCluster,
   isExpired,
   markResponseLost,
   registerMember,
   rejectMissingToken,
+  requireOpen,
   toTombstoneAt,
   VALUES_LENGTH_MAX,
 } from "#discovery/rules/cluster-rules.ts";
+import { createCustomCluster } from "#discovery/rules/create-cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { REMOVALS_MAX, removeMember } from "#discovery/rules/remove-member.ts";
 import type { RegisterRequest } from "#discovery/rules/requests.ts";
@@ -30,6 +38,7 @@ import {
   NOW,
   newCluster,
   newCompleteCluster,
+  newDnsCluster,
   request,
   rules,
   TOKEN,
@@ -37,12 +46,12 @@ import {
 } from "../support/make.ts";
 import { withOldFounders } from "../support/old-tokens.ts";
 
-function register(cluster: TokenCluster, next: RegisterRequest) {
+function register(cluster: OpenCluster, next: RegisterRequest) {
   return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
 }
 
 /** Lets every registered member watch its own key. */
-function confirmAll(cluster: TokenCluster): TokenCluster {
+function confirmAll(cluster: OpenCluster): OpenCluster {
   return cluster.members.reduce(
     (before, { id, createdIndex }) => confirmFounder(before, id, createdIndex)?.cluster ?? before,
     cluster,
@@ -64,12 +73,13 @@ describe("creating a token", () => {
   test("sets its size, first index and expiry time", () => {
     expect(newCluster(3)).toEqual({
       token: TOKEN,
-      kind: "minted",
+      kind: "open",
+      isCustom: false,
       size: 3,
       createdIndex: 2,
       createdAt: NOW,
       expiresAt: NOW + HOUR_MS,
-      domain: undefined,
+      settings: {},
       members: [],
       removed: [],
       sealedIndex: undefined,
@@ -87,8 +97,8 @@ describe("creating a token", () => {
   });
 
   test("with a domain gives it no expiry time", () => {
-    const cluster = newCluster(3, { domain: "Infra.Example.com." });
-    expect(cluster.domain).toBe("infra.example.com");
+    const cluster = newCluster(3, { settings: { domain: "Infra.Example.com." } });
+    expect(cluster.settings.domain).toBe("infra.example.com");
     expect(cluster.expiresAt).toBeUndefined();
     expect(isExpired(cluster, Number.MAX_SAFE_INTEGER)).toBe(false);
   });
@@ -96,7 +106,7 @@ describe("creating a token", () => {
   test.each(["example.org", "badexample.com", "com.example", "x.example.co"])(
     "rejects a domain outside the allowed ones: %s",
     (domain) => {
-      const error = catchRejection(() => newCluster(3, { domain }));
+      const error = catchRejection(() => newCluster(3, { settings: { domain } }));
       expect(error.code).toBe("domain_not_allowed");
       expect(error.message).toContain("--dns-allow-domain");
     },
@@ -105,7 +115,7 @@ describe("creating a token", () => {
   test.each(["", "example", "a..b.example.com", "a b.example.com"])(
     "rejects an invalid domain: %j",
     (domain) => {
-      expect(catchRejection(() => newCluster(3, { domain })).code).toBe("bad_domain");
+      expect(catchRejection(() => newCluster(3, { settings: { domain } })).code).toBe("bad_domain");
     },
   );
 });
@@ -113,15 +123,26 @@ describe("creating a token", () => {
 describe("the members of a new DNS token", () => {
   const listed = listMembers(1, 2, 3);
 
-  test("have their names as IDs, and indexes of their own", () => {
-    const { members, createdIndex } = newCluster(3, { members: listed });
-    expect(members.map(({ id }) => id)).toEqual(["m1", "m2", "m3"]);
-    expect([createdIndex, ...members.map((member) => member.createdIndex)]).toEqual([2, 3, 4, 5]);
-    expect(members.map(({ answered, from }) => [answered, from])).toEqual(listed.map(() => [false, ""]));
+  test("are stored as they were listed, without indexes of their own", () => {
+    const { members, createdIndex } = newDnsCluster(listed);
+    expect([createdIndex, members]).toEqual([2, listed]);
   });
 
   test("complete the token", () => {
-    expect(newCluster(3, { members: listed }).sealedIndex).toBe(5);
+    expect(isSealed(newDnsCluster(listed))).toBe(true);
+  });
+
+  test("cannot register, which the compiler checks", () => {
+    type Accepted = Parameters<typeof registerMember>[0];
+    expectTypeOf<OpenCluster>().toExtend<Accepted>();
+    expectTypeOf<DnsCluster>().not.toExtend<Accepted>();
+  });
+
+  test("cannot be registrations, for the compiler and for the stores", () => {
+    const cluster = newDnsCluster(listed);
+    // @ts-expect-error A registration is not a DnsMember.
+    const mixed: TokenCluster = { ...cluster, members: newCompleteCluster(3).members };
+    expect([isTokenRecord(TOKEN, cluster), isTokenRecord(TOKEN, mixed)]).toEqual([true, false]);
   });
 
   test.each([
@@ -131,7 +152,7 @@ describe("the members of a new DNS token", () => {
     [1, [{ name: "", peerUrl: getNodeUrl(1) }], "bad_member", "cannot be part of a host name"],
     [1, [{ name: "a", peerUrl: `${getNodeUrl(1)},a=${getNodeUrl(2)}` }], "bad_member", "is a list"],
   ])("are rejected for size %d and %j", (size, members, code, reason) => {
-    const error = catchRejection(() => newCluster(size, { members }));
+    const error = catchRejection(() => newDnsCluster(members, { size }));
     expect(error.code).toBe(code);
     expect(error.message).toContain(reason);
   });
@@ -139,12 +160,10 @@ describe("the members of a new DNS token", () => {
   test("are rejected if two share a name or a URL", () => {
     const one = { name: "a", peerUrl: getNodeUrl(1) };
     const two = { name: "b", peerUrl: getNodeUrl(2) };
-    expect(catchRejection(() => newCluster(2, { members: [one, { ...two, name: "a" }] })).code).toBe(
-      "name_taken",
+    expect(catchRejection(() => newDnsCluster([one, { ...two, name: "a" }])).code).toBe("name_taken");
+    expect(catchRejection(() => newDnsCluster([one, { ...two, peerUrl: getNodeUrl(1) }])).code).toBe(
+      "url_taken",
     );
-    expect(
-      catchRejection(() => newCluster(2, { members: [one, { ...two, peerUrl: getNodeUrl(1) }] })).code,
-    ).toBe("url_taken");
   });
 
   test("are rejected with advice if one is on loopback and another is not", () => {
@@ -152,21 +171,21 @@ describe("the members of a new DNS token", () => {
       { name: "a", peerUrl: "http://localhost:2380" },
       { name: "b", peerUrl: getNodeUrl(1) },
     ];
-    const error = catchRejection(() => newCluster(2, { members }));
+    const error = catchRejection(() => newDnsCluster(members));
     expect(error.code).toBe("loopback_url");
     expect(error.message).toContain("; use loopback addresses for all members or for none");
   });
 
   test.each([undefined, "example.com"])("need names that are host labels if the domain is %s", (domain) => {
     const members = [{ name: "infra_0", peerUrl: getNodeUrl(1) }];
-    const error = catchRejection(() => newCluster(1, { members, domain }));
+    const error = catchRejection(() => newDnsCluster(members, { settings: { domain } }));
     expect(error.code).toBe("bad_member");
     expect(error.message).toContain('"infra_0" cannot be part of a host name');
   });
 });
 
 describe("a founder that version 0.5 listed in an open token", () => {
-  const waiting = withOldFounders(newCluster(2), listMembers(1));
+  const waiting = requireOpen(withOldFounders(newCluster(2), listMembers(1)));
 
   test("can register once, even after the token is complete", () => {
     // A watch for a listed founder's key confirms nothing until that founder has registered.
@@ -186,13 +205,14 @@ describe("a founder that version 0.5 listed in an open token", () => {
 
 describe("a custom token", () => {
   const token = "discovery/my-cluster" as Token;
-  const make = (size: number, existing?: TokenCluster): TokenCluster =>
-    createCustomCluster(rules(), token, size, existing, { now: NOW, nextIndex: 7 });
+  const make = (size: number, existing?: OpenCluster): OpenCluster =>
+    createCustomCluster(rules(), token, { size }, existing, { now: NOW, nextIndex: 7 });
 
   test("is created with its size", () => {
     expect(make(3)).toMatchObject({
       token,
-      kind: "custom",
+      kind: "open",
+      isCustom: true,
       size: 3,
       createdIndex: 7,
       expiresAt: NOW + HOUR_MS,
@@ -508,6 +528,7 @@ describe("a token", () => {
   test("expires at the exact millisecond of its expiry time", () => {
     expect(applyExpiry(rules(), cluster, end - 1)).toBe(cluster);
     expect(applyExpiry(rules(), cluster, end)).toEqual({
+      kind: "tombstone",
       token: TOKEN,
       reason: "expired",
       at: end,
@@ -565,7 +586,7 @@ describe("mixing v2 and v3 discovery", () => {
   });
 
   test("does not let a v3 member take the ID under which version 0.5 listed a founder", () => {
-    const cluster = withOldFounders(newCluster(2), listMembers(1));
+    const cluster = requireOpen(withOldFounders(newCluster(2), listMembers(1)));
     expect(catchRejection(() => register(cluster, v3(2, { id: getNodeId(1) }))).code).toBe("member_exists");
   });
 

@@ -1,6 +1,12 @@
 /** Tests the size of each part of a token, and the token's protection from eviction and from a purge. */
 import { expect, test } from "vitest";
-import type { SignedMessages, Token, TokenCluster, Tombstone } from "#discovery/rules/cluster.ts";
+import type {
+  OpenCluster,
+  SignedCluster,
+  Token,
+  TokenCluster,
+  TokenRecord,
+} from "#discovery/rules/cluster.ts";
 import { toDeletionTombstone } from "#discovery/rules/cluster-rules.ts";
 import { computeFootprint, estimateStoredBytes } from "#discovery/rules/footprint.ts";
 import { evaluatePurge, parseNetworks } from "#discovery/rules/purge.ts";
@@ -8,8 +14,10 @@ import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import {
   buildLongValue,
   getNodeId,
+  listMembers,
   NOW,
   newCluster,
+  newDnsCluster,
   request,
   rules,
   withRegistrations,
@@ -21,7 +29,7 @@ const CREATOR = "192.0.2.1";
 const OTHER_CLIENT = "198.51.100.1";
 const create = (size: number) => newCluster(size, { caller: { from: CREATOR } });
 const envelope = (length: number) => ({ key: "", signature: "", message: "x".repeat(length) });
-const withSigned = (cluster: TokenCluster, signed: Partial<SignedMessages> = {}): TokenCluster => ({
+const withSigned = (cluster: OpenCluster, signed: Partial<SignedCluster["signed"]> = {}): SignedCluster => ({
   ...cluster,
   kind: "signed",
   signed: { registrations: [], ...signed },
@@ -66,27 +74,27 @@ test.for<[string, boolean, TokenCluster, TokenCluster]>([
 
 const TEXT = "x".repeat(1000);
 
-test.for<[string, TokenCluster | Tombstone, number]>([
-  ["label", { ...ONE, label: TEXT }, 1],
+test.for<[string, TokenRecord, number]>([
+  ["label", { ...ONE, settings: { label: TEXT } }, 1],
   ["key name", { ...ONE, createdBy: TEXT }, 1],
-  ["SRV name", { ...ONE, srvName: TEXT }, 1],
-  ["domain, which also has an index", { ...ONE, domain: TEXT }, 2],
-  ["custom name, which is also in keys", { ...ONE, kind: "custom", token: TEXT as Token }, 4],
-  ["custom name that JSON escapes", { ...ONE, kind: "custom", token: `a${"\0".repeat(1000)}a` as Token }, 24],
-  ["tombstone's name", toDeletionTombstone(rules(), { token: TEXT as Token }, NOW), 4],
+  ["SRV name", { ...ONE, settings: { srvName: TEXT } }, 1],
+  ["domain, which also has an index", { ...ONE, settings: { domain: TEXT } }, 2],
+  ["custom name, which is also in keys", { ...ONE, isCustom: true, token: TEXT as Token }, 4],
+  ["custom name that JSON escapes", { ...ONE, isCustom: true, token: `a${"\0".repeat(1000)}a` as Token }, 24],
+  ["tombstone's name", toDeletionTombstone(rules(), { ...ONE, token: TEXT as Token }, NOW), 4],
   ["descriptor", withSigned(ONE, { descriptor: envelope(1000) }), 1],
   ["refusal in three-byte characters", { ...ONE, refusals: [refusal("€".repeat(1000))] }, 3],
 ])("the estimate grows with a long %s", ([, state, bytesPerCharacter]) => {
   expect(Math.floor(estimateStoredBytes(state) / 1000)).toBe(bytesPerCharacter);
 });
 
-const UNUSED: TokenCluster = { ...create(3), expiresAt: Number.MAX_SAFE_INTEGER };
-const FOUNDED: TokenCluster = { ...JOINED, expiresAt: Number.MAX_SAFE_INTEGER };
+const UNUSED: OpenCluster = { ...create(3), expiresAt: Number.MAX_SAFE_INTEGER };
+const FOUNDED: OpenCluster = { ...JOINED, expiresAt: Number.MAX_SAFE_INTEGER };
 const REPORTED = withSigned(UNUSED, { report: envelope(1), reportedAt: NOW });
 const ANNOUNCED = withSigned(UNUSED, { report: envelope(1), reportedAt: 0, announcements: [ANNOUNCEMENT] });
-const SIGNED_DELETION = toDeletionTombstone(rules(), { token: "a".repeat(48) as Token }, NOW);
+const SIGNED_DELETION = toDeletionTombstone(rules(), { ...SIGNED, token: "a".repeat(48) as Token }, NOW);
 
-test.for<[string, number, "both" | "a purge" | "neither", TokenCluster | Tombstone]>([
+test.for<[string, number, "both" | "a purge" | "neither", TokenRecord]>([
   ["an unused token", 14, "a purge", UNUSED],
   ["an unused token", 15, "neither", UNUSED],
   ["a bootstrap", 1439, "a purge", withRegistrations(UNUSED, request(1))],
@@ -97,7 +105,9 @@ test.for<[string, number, "both" | "a purge" | "neither", TokenCluster | Tombsto
   ["a token with a report", 89, "both", REPORTED],
   ["a token with a report", 90, "neither", REPORTED],
   ["a token with an announcement", 89, "both", ANNOUNCED],
-  ["a token with a domain", 9999, "both", { ...FOUNDED, domain: "example.com" }],
+  ["a token with a domain", 9999, "both", newCluster(1, { settings: { domain: "example.com" } })],
+  ["a signed token with a domain", 9999, "both", { ...REPORTED, settings: { domain: "example.com" } }],
+  ["a DNS token", 9999, "both", newDnsCluster(listMembers(1))],
   ["a permanent token", 9999, "both", { ...FOUNDED, expiresAt: undefined }],
   ["an open token's tombstone", 0, "neither", toDeletionTombstone(rules(), UNUSED, NOW)],
   ["a signed token's tombstone", 19, "both", SIGNED_DELETION],

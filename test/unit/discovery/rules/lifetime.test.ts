@@ -9,6 +9,6 @@ test("a token can be extended to ten years from now, and no further", () => {
 });
 
 test("an extension does not give an expiry time to a token that has none", () => {
-  const permanent = newCluster(3, { domain: "example.com" });
+  const permanent = newCluster(3, { settings: { domain: "example.com" } });
   expect(catchRejection(() => extendCluster(permanent, HOUR_MS, NOW)).code).toBe("bad_extension");
 });

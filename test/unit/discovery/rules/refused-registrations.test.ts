@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import {
   listOpenRefusals,
   toRefusedRegistration,
@@ -54,7 +55,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
   const first = await open();
   const { token } = await first.create({ size: 3 });
   let writes = 0;
-  first.onChange(() => writes++);
+  first.tokens.onChange(() => writes++);
   const registerInvalid = (n: number) =>
     awaitRejection(first.register(request(1, { token, value: `m${n}=${"x".repeat(900)}` })));
   for (let n = 0; n < 5; n++) await registerInvalid(0);
@@ -63,7 +64,7 @@ test("a flood of refusals causes few writes, and the last ten survive a restart"
   expect(writes).toBeLessThan(200);
   await first.close();
   const refusals = Array.from({ length: 10 }, (_, at) => ({ name: `m${290 + at}` }));
-  expect(await (await open()).find(token)).toMatchObject({ cluster: { refusals } });
+  expect(await (await open()).tokens.find(token)).toMatchObject({ cluster: { refusals } });
 });
 
 test("a recorded refusal has long text truncated and control characters replaced", () => {
@@ -94,11 +95,13 @@ test("a member's latest refusal stays open until it registers, or the cluster co
   const waiting = { ...withRegistrations(newCluster(3), request(1), request(2)), refusals };
   expect(listOpenRefusals(waiting)).toEqual([refusedAt(0, "m2"), refusedAt(-2, "m3")]);
   expect(listOpenRefusals({ ...newCompleteCluster(2), refusals })).toEqual([refusedAt(0, "m2")]);
-  expect(listOpenRefusals({ ...waiting, signed: { registrations: [], reportedAt: NOW + 1 } })).toEqual([]);
+  expect(
+    listOpenRefusals({ ...waiting, kind: "signed", signed: { registrations: [], reportedAt: NOW + 1 } }),
+  ).toEqual([]);
 });
 
 test("refusals stay open until a founder that version 0.5 listed has registered", () => {
-  const cluster = withRegistrations(withOldFounders(newCluster(2), listMembers(1)), request(3));
+  const cluster = withRegistrations(requireOpen(withOldFounders(newCluster(2), listMembers(1))), request(3));
   const refusals = [refusedAt(-1, "m2")];
   expect(listOpenRefusals({ ...cluster, refusals })).toEqual(refusals);
 });

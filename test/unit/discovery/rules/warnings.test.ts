@@ -92,13 +92,13 @@ describe("warnings about members", () => {
 });
 
 test("a token that has no DNS name gets a warning", () => {
-  const cluster = { ...newCluster(3), kind: "custom", token: "discovery/A" as Token } as const;
+  const cluster = { ...newCluster(3), isCustom: true, token: "discovery/A" as Token };
   expect(listTokenWarnings(cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
 });
 
 test("a member name that is not a valid host label below the cluster's domain gets a warning", () => {
   const one = withRegistrations(
-    newCluster(3, { domain: "example.com" }),
+    newCluster(3, { settings: { domain: "example.com" } }),
     request(1, { value: "infra_1=http://10.0.0.1:2380" }),
   );
   expect(listTokenWarnings(one)).toEqual([

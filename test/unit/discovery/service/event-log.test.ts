@@ -4,7 +4,7 @@ import { EventLog } from "#discovery/service/event-log.ts";
 import type { Report } from "#discovery-api/signed/messages.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
-import { getNodeUrl, NOW, newCluster, newCompleteCluster, TOKEN } from "../support/make.ts";
+import { getNodeUrl, NOW, newCompleteCluster, newDnsCluster, TOKEN } from "../support/make.ts";
 import { member, report } from "../support/signed-messages.ts";
 
 function open() {
@@ -17,6 +17,7 @@ function withReport(changes: Partial<Report>): TokenCluster {
   const message = JSON.stringify({ ...report(NOW, 1, changes), token: "0".repeat(48) });
   return {
     ...newCompleteCluster(3),
+    kind: "signed",
     signed: { registrations: [], report: { key: "", signature: "", message } },
   };
 }
@@ -70,13 +71,16 @@ test.for<[Partial<Report>, object[]]>([
   [{ size: 5 }, [{ msg: "token resized", size: 5 }]],
 ])("a report that differs from the last in %j logs only that change", ([changes, logged]) => {
   const { lines, events } = open();
-  events.logChange({ before: withReport({}), after: withReport(changes), ended: undefined }, undefined);
+  events.logChange(
+    { before: withReport({}), after: withReport(changes), ended: undefined, plan: undefined },
+    undefined,
+  );
   expect(lines).toMatchObject(logged);
 });
 
 test("neither a DNS token nor a token that a report restores counts as completed", () => {
   const { events } = open();
-  events.logCreation(newCluster(1, { members: [{ name: "a", peerUrl: getNodeUrl(1) }] }), undefined);
+  events.logCreation(newDnsCluster([{ name: "a", peerUrl: getNodeUrl(1) }]), undefined);
   events.logCreation(withReport({}), undefined);
   expect(events.counts).toEqual({ created: 2 });
 });

@@ -49,7 +49,7 @@ async function open(options: Partial<DiscoveryOptions> = {}) {
     }
     return created;
   };
-  const isLive = async (token: string) => (await discovery.find(token as Token)).type === "live";
+  const isLive = async (token: string) => (await discovery.tokens.find(token as Token)).type === "live";
   return { discovery, registry, clock, create, send, flood, isLive };
 }
 
@@ -147,7 +147,7 @@ test("a purge previews, keeps protected tokens, and deletes the tombstones of si
   await send(key, descriptor(NOW, { foundUntil: NOW + 300 * DAY_MS }), from);
   await send(key, { purpose: "deletion", time: NOW }, from);
   const custom = "discovery/a" as Token;
-  await discovery.createCustom(custom, 3, { caller: { from } });
+  await discovery.createCustom(custom, { size: 3, caller: { from } });
   await discovery.deleteToken(custom);
   const [unused, other, keyed] = await Promise.all([create(from), create(HONEST), create(from, 3, "ops")]);
   clock.now += HOUR_MS;
@@ -161,12 +161,12 @@ test("a purge previews, keeps protected tokens, and deletes the tombstones of si
   expect(await isLive(unused.token)).toBe(true);
   expect(await purge(query, undefined, OPERATOR)).toMatchObject(counts);
   for (const token of [key.token as Token, custom, unused.token])
-    expect(await discovery.find(token)).toMatchObject({ type: "unknown" });
+    expect(await discovery.tokens.find(token)).toMatchObject({ type: "unknown" });
   expect(await isLive(fresh.token)).toBe(true);
   await purge({ ...query, includesProtected: true }, undefined, OPERATOR);
   const left = (await registry.scan(undefined)).states.map(({ token }) => token);
   expect(new Set(left)).toEqual(new Set([other.token, keyed.token]));
-  expect((await discovery.createCustom(custom, 5)).created).toBe(true);
+  expect((await discovery.createCustom(custom, { size: 5 })).created).toBe(true);
   await expect(purge({ includesProtected: true }, undefined, OPERATOR)).rejects.toThrow("no filter is set");
 });
 

@@ -31,7 +31,7 @@ async function start(jump = 0, folder = createTemporaryFolder()) {
     survivesCollection: async (token: Token) => {
       collect.mockClear();
       await vi.waitUntil(() => collect.mock.calls.length >= 2, { interval: 1, timeout: 30_000 });
-      return (await discovery.find(token)).type === "live";
+      return (await discovery.tokens.find(token)).type === "live";
     },
   };
 }

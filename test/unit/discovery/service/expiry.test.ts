@@ -31,7 +31,7 @@ async function setUp(): Promise<{ discovery: Discovery; store: HeldStore; clock:
 function waitForDeletions(discovery: Discovery, count: number): Promise<ClusterChange[]> {
   const changes: ClusterChange[] = [];
   return new Promise((resolve) => {
-    discovery.onChange((change) => {
+    discovery.tokens.onChange((change) => {
       if (change.after !== undefined) return;
       changes.push(change);
       if (changes.length === count) resolve(changes);
@@ -62,7 +62,7 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   const { discovery, store, clock } = await setUp();
   const made = await Promise.all(Array.from({ length: 180 }, () => discovery.create({ size: 3 })));
   const collected = waitForDeletions(discovery, 180);
-  const index = discovery.index;
+  const index = discovery.tokens.index;
   const creations = store.batches.length;
   clock.now = NOW + HOUR_MS;
   const changes = await collected;
@@ -73,12 +73,12 @@ test("expired tokens are collected in batches, and listeners are notified", asyn
   );
   const slices = store.batches.slice(creations).map(({ changes: slice }) => slice.length);
   expect(Math.max(...slices)).toBeLessThanOrEqual(50);
-  expect(discovery.index).toBeGreaterThan(index);
-  expect(discovery.index).toEqual(
+  expect(discovery.tokens.index).toBeGreaterThan(index);
+  expect(discovery.tokens.index).toEqual(
     selectByStore<unknown>({ sqlite: index + made.length, etcd: expect.any(Number) }),
   );
-  await expect.poll(() => discovery.stats()).toMatchObject({ clusters: 0 });
-  expect(await discovery.find(made[0]?.token ?? ("" as Token))).toMatchObject({
+  await expect.poll(() => discovery.tokens.stats()).toMatchObject({ clusters: 0 });
+  expect(await discovery.tokens.find(made[0]?.token ?? ("" as Token))).toMatchObject({
     type: "gone",
     tombstone: { reason: "expired", at: NOW + HOUR_MS, forgetAt: NOW + 2 * HOUR_MS },
   });
@@ -122,7 +122,7 @@ test("the collector keeps a token that was extended after the collector had read
     listExpired: () => Promise.resolve(batches.pop() ?? []),
     forget: () => Promise.resolve(0),
   });
-  expect([batches, (await discovery.find(stale.token)).type]).toEqual([[], "live"]);
+  expect([batches, (await discovery.tokens.find(stale.token)).type]).toEqual([[], "live"]);
 });
 
 describe("the expiry collector", () => {

@@ -43,15 +43,15 @@ async function openPair() {
 
 test.each(["deleted", "expired"])("a poll on a recreated token ignores the %s one", async (end) => {
   const { current, lagging, clock, catchUp } = await openPair();
-  await current.createCustom(token, 3);
-  await lagging.find(token);
+  await current.createCustom(token, { size: 3 });
+  await lagging.tokens.find(token);
   if (end === "deleted") await current.deleteToken(token);
   else clock.now += HOUR_MS;
-  await current.createCustom(token, 3);
-  const { index } = await lagging.find(token);
+  await current.createCustom(token, { size: 3 });
+  const { index } = await lagging.tokens.find(token);
   const { signal } = new AbortController();
   const poll = lagging.wait({ token, id: undefined, waitIndex: index + 1, timeoutMs: HOUR_MS, signal });
-  await lagging.find(token);
+  await lagging.tokens.find(token);
   catchUp();
   await current.register(request(1, { token }));
   expect(await poll).toMatchObject({ type: "event", member: { id: getNodeId(1) } });
@@ -60,19 +60,19 @@ test.each(["deleted", "expired"])("a poll on a recreated token ignores the %s on
 test("every front end shows a refused registration once", async () => {
   const { current, lagging, catchUp } = await openPair();
   catchUp();
-  await current.createCustom(token, 3);
+  await current.createCustom(token, { size: 3 });
   const { message } = await awaitRejection(current.register(request(1, { token, value: "m1=nonsense" })));
   const expected = [{ time: NOW, name: "m1", address: "10.0.0.1", reason: message }];
-  expect(await lagging.find(token)).toMatchObject({ cluster: { refusals: expected } });
+  expect(await lagging.tokens.find(token)).toMatchObject({ cluster: { refusals: expected } });
   await current.register(request(1, { token }));
-  expect(await current.find(token)).toMatchObject({ cluster: { refusals: expected } });
+  expect(await current.tokens.find(token)).toMatchObject({ cluster: { refusals: expected } });
 });
 
 test("front ends that race for the same changes log each of them once", async () => {
   const { current, lagging, logged, catchUp } = await openPair();
   catchUp();
   const both = [current, lagging];
-  await Promise.all(both.map((each) => each.createCustom(token, 1)));
+  await Promise.all(both.map((each) => each.createCustom(token, { size: 1 })));
   await Promise.allSettled(both.map((each) => each.register(request(1, { token }))));
   await Promise.allSettled(both.map((each) => each.deleteToken(token)));
   for (const event of ["token created", "member registered", "token complete", "token deleted"])

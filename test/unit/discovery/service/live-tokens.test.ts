@@ -19,12 +19,11 @@ function open(cluster: TokenCluster, pages = Number.POSITIVE_INFINITY) {
     { systemNow: () => NOW + 1000, monotonicNow: () => 0, savedTime: undefined },
     silentLogger,
   );
-  return new LiveTokens(registry, rules(), clock);
+  return new LiveTokens(registry, rules(), clock, new AbortController().signal);
 }
 
 const CLUSTER = newCluster(3, {
-  label: "blue",
-  domain: "example.com",
+  settings: { label: "blue", domain: "example.com" },
   caller: { from: "", keyName: "team" },
 });
 

@@ -17,7 +17,7 @@ test("a failed assertion fails only its own HTTP or gRPC request", async () => {
   const path = await createToken();
   const client = new V3TestClient(url);
   const key = utf8(`/_etcd/registry${path}/_config/size`);
-  const find = vi.spyOn(discovery, "find").mockRejectedValue(BUG);
+  const find = vi.spyOn(discovery.tokens, "find").mockRejectedValue(BUG);
   expect((await app.request(path)).status).toBe(503);
   expect(logged.join("")).toMatch(STACK);
   expect(await client.catchStatus(client.range({ key }))).toBe("13 internal error");
@@ -42,7 +42,7 @@ test("a failed assertion is SERVFAIL for one DNS query", async () => {
     allowTransfer: ["127.0.0.1"],
     nameServers: [],
     nameServerAddresses: [],
-    discovery,
+    tokens: discovery,
     logger: createLogger("error", (line) => logged.push(line)),
   });
   onTestFinished(() => dns.close());

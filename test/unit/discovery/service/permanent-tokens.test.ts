@@ -1,6 +1,7 @@
 /** Tokens with a member list or a domain last until they are deleted, so their number is limited instead. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { parseNetworks } from "#discovery/rules/purge.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
@@ -38,11 +39,12 @@ async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemp
     /** Stores an open token in which version 0.5 listed the first of three founders. */
     storeOld: (from: string) =>
       storeOldToken(registry, { size: 3, caller: { from }, members: listMembers(1) }),
-    isLive: async ({ token }: TokenCluster) => (await discovery.find(token)).type === "live",
+    isLive: async ({ token }: TokenCluster) => (await discovery.tokens.find(token)).type === "live",
   };
 }
 
-const getFirstMember = ({ members }: TokenCluster) => must(members[0], () => "the token has no member");
+const getFirstMember = (cluster: TokenCluster) =>
+  must(requireOpen(cluster).members[0], () => "the token has no member");
 
 test("a token with listed members outlives the others, even after those members were deleted", async () => {
   const { discovery, clock, create, storeOld, isLive } = await open();
@@ -81,12 +83,12 @@ test("eviction and a purge keep the permanent tokens of the heaviest network", a
 
 test("a network gets no more permanent tokens than its limit, also if it asks for them all at once", async () => {
   const { discovery, create } = await open({ permanentTokensMax: 3 });
-  const first = await create("192.0.2.1", { domain: "blue.example.com" });
+  const first = await create("192.0.2.1", { settings: { domain: "blue.example.com" } });
   const outcomes = await Promise.all([2, 3, 4, 5, 6].map((host) => getOutcome(create(`192.0.2.${host}`))));
   expect(outcomes).toEqual(["ok", "ok", "permanent_limit", "permanent_limit", "permanent_limit"]);
-  expect((await awaitRejection(create("192.0.2.9", { domain: "green.example.com" }))).message).toMatch(
-    /the network 192\.0\.2\.0\/24 already holds 3 of the 3 .*; delete one .* a key/,
-  );
+  expect(
+    (await awaitRejection(create("192.0.2.9", { settings: { domain: "green.example.com" } }))).message,
+  ).toMatch(/the network 192\.0\.2\.0\/24 already holds 3 of the 3 .*; delete one .* a key/);
 
   // Other kinds of tokens and other networks are not affected, and both ways out of the advice work.
   await create("192.0.2.9", {});
@@ -102,7 +104,7 @@ test("the limit still holds after a restart, and does not apply on a trusted net
   await before.create("192.0.2.1");
   await before.discovery.close();
   const after = await open({ permanentTokensMax: 1 }, before.folder);
-  await after.discovery.stats();
+  await after.discovery.tokens.stats();
   expect(await getOutcome(after.create("192.0.2.1"))).toBe("permanent_limit");
   await after.discovery.close();
   const trusting = await open({ permanentTokensMax: 1, trustsClients: true }, before.folder);
@@ -133,7 +135,7 @@ test("permanent tokens from one IPv6 /32 leave room for signed tokens, and one p
   await Promise.allSettled(Array.from({ length: 150 }, (_, n) => before.create(`2001:db8:${n}::1`)));
   await before.discovery.close();
   const { discovery, create, isLive } = await open({ storageBytesMax: MIB }, before.folder);
-  await discovery.stats();
+  await discovery.tokens.stats();
   const from = "203.0.113.1";
   expect(await getOutcome(create(from))).toBe("storage_full");
   const key = new TokenKey();
@@ -169,7 +171,7 @@ test("a founder that version 0.5 listed has the time at which it registered, als
   before.clock.now += HOUR_MS;
   await before.discovery.register(registration);
   await before.discovery.close();
-  expect(await (await open({}, before.folder)).discovery.find(created.token)).toMatchObject({
+  expect(await (await open({}, before.folder)).discovery.tokens.find(created.token)).toMatchObject({
     cluster: { members: [{ registeredAt: NOW + 2 * DAY_MS }] },
   });
 });

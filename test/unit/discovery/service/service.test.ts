@@ -107,10 +107,10 @@ async function isSettledNow(promise: Promise<unknown>): Promise<boolean> {
   return settled;
 }
 
-/** In etcd, each token has its own indexes, and `Discovery.index` follows the cluster's revision. */
-function expectSharedIndex({ index }: Discovery, expected: number): void {
+/** In etcd, each token has its own indexes, and `LiveTokens.index` follows the cluster's revision. */
+function expectSharedIndex({ tokens }: Discovery, expected: number): void {
   if (STORE === "etcd") return;
-  expect(index).toBe(expected);
+  expect(tokens.index).toBe(expected);
 }
 
 async function waitForPolls(discovery: Discovery, count = 1): Promise<void> {
@@ -146,6 +146,18 @@ describe("batching", () => {
     for (let n = 0; n < 5; n++) expect(await isSettledNow(create(discovery))).toBe(true);
   });
 
+  test("commits a lone cluster's changes without a pause, even if its members write together", async ({
+    skip,
+  }) => {
+    skip(STORE !== "sqlite", SQLITE_BATCHES);
+    const { discovery } = await setUp();
+    const now = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => now.mockRestore());
+    const { token } = await create(discovery, 5);
+    await Promise.all([1, 2, 3, 4].map((n) => joinAs(discovery, token, n)));
+    expect(await isSettledNow(joinAs(discovery, token, 5))).toBe(true);
+  });
+
   test("lets the requests of several turns share a commit while several clients are writing", async ({
     skip,
   }) => {
@@ -155,7 +167,7 @@ describe("batching", () => {
     onTestFinished(() => now.mockRestore());
     const requests: Promise<unknown>[] = [];
     for (let turn = 0; turn < 50; turn++) {
-      requests.push(create(discovery), create(discovery));
+      requests.push(create(discovery), create(discovery), create(discovery));
       await nextTurn();
     }
     await Promise.all(requests);
@@ -178,14 +190,14 @@ describe("durability:", () => {
     store.holding = true;
     const registration = joinAs(discovery, token, 1);
     await store.waitForBatch(2);
-    const before = await discovery.find(token);
+    const before = await discovery.tokens.find(token);
     expect(before).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
     expectSharedIndex(discovery, 2);
     expect(await isSettledNow(registration)).toBe(false);
     store.holding = false;
     store.release();
     expect(await registration).toMatchObject({ created: true, rank: 0, role: "member", index: 3 });
-    expect(await discovery.find(token)).toMatchObject({
+    expect(await discovery.tokens.find(token)).toMatchObject({
       index: 3,
       cluster: { members: [{ id: getNodeId(1) }] },
     });
@@ -249,13 +261,13 @@ describe("durability:", () => {
     const { token } = await create(discovery);
     const order: string[] = [];
     const reads: Promise<unknown>[] = [];
-    const end = discovery.onChange((change, index) => {
+    const end = discovery.tokens.onChange((change, index) => {
       // With etcd, a second change records that the response was sent.
       if (STORE === "etcd") end();
       order.push(
-        `listener ${change.before?.members.length} ${change.after?.members.length} ${selectByStore({ sqlite: discovery.index, etcd: index })}`,
+        `listener ${change.before?.members.length} ${change.after?.members.length} ${selectByStore({ sqlite: discovery.tokens.index, etcd: index })}`,
       );
-      const read = discovery
+      const read = discovery.tokens
         .find(token)
         .then((found) =>
           order.push(`found ${found.type === "live" ? found.cluster.members.length : found.type}`),
@@ -273,7 +285,7 @@ describe("durability:", () => {
   test("a listener that has unsubscribed gets no more changes", async () => {
     const { discovery } = await setUp();
     const notified: ClusterChange[] = [];
-    const end = discovery.onChange((change) => notified.push(change));
+    const end = discovery.tokens.onChange((change) => notified.push(change));
     const cluster = await create(discovery);
     end();
     await joinAs(discovery, cluster.token, 1);
@@ -290,12 +302,16 @@ describe("a disk failure", () => {
       create(discovery),
       joinAs(discovery, token, 1),
       joinAs(discovery, token, 1),
-      discovery.createCustom("discovery/a" as Token, 3),
+      discovery.createCustom("discovery/a" as Token, { size: 3 }),
     ]);
     for (const outcome of outcomes) expect(outcome).toEqual({ status: "rejected", reason: diskFull });
     expectSharedIndex(discovery, 2);
-    expect(await discovery.find(token)).toMatchObject({ type: "live", index: 2, cluster: { members: [] } });
-    expect(await discovery.find("discovery/a" as Token)).toEqual({
+    expect(await discovery.tokens.find(token)).toMatchObject({
+      type: "live",
+      index: 2,
+      cluster: { members: [] },
+    });
+    expect(await discovery.tokens.find("discovery/a" as Token)).toEqual({
       type: "unknown",
       index: selectByStore({ sqlite: 2, etcd: 1 }),
     });
@@ -303,7 +319,9 @@ describe("a disk failure", () => {
     store.failure = undefined;
     const registration = await joinAs(discovery, token, 1);
     expect(registration).toMatchObject({ created: true, rank: 0 });
-    expect(await discovery.createCustom("discovery/a" as Token, 5)).toMatchObject({ created: true });
+    expect(await discovery.createCustom("discovery/a" as Token, { size: 5 })).toMatchObject({
+      created: true,
+    });
   });
 
   test("is not logged for every batch, because the log may be on the same disk", async ({ skip }) => {
@@ -361,10 +379,10 @@ describe("a disk failure", () => {
   test("during a token's creation leaves its domain free", async () => {
     const { discovery, store } = await setUp();
     store.failure = diskFull;
-    const wanted = { size: 3, domain: "example.com" };
+    const wanted = { size: 3, settings: { domain: "example.com" } };
     await Promise.allSettled([discovery.create(wanted)]);
     store.failure = undefined;
-    expect((await discovery.create(wanted)).domain).toBe("example.com");
+    expect((await discovery.create(wanted)).settings.domain).toBe("example.com");
   });
 });
 
@@ -400,7 +418,7 @@ describe("a long poll", () => {
   test("from a read's index misses no registration made since the read", async () => {
     const { discovery } = await setUp();
     const { token } = await create(discovery);
-    const { index } = await discovery.find(token);
+    const { index } = await discovery.tokens.find(token);
     await create(discovery);
     await joinAs(discovery, token, 1);
     expect(await wait(discovery, token, { waitIndex: index + 1 })).toMatchObject({
@@ -448,7 +466,7 @@ describe("a long poll", () => {
     await discovery.confirm(token, getNodeId(1), member.createdIndex);
     await store.waitForBatch(3);
     await settled();
-    expect(await discovery.find(token)).toMatchObject({ index: 3 });
+    expect(await discovery.tokens.find(token)).toMatchObject({ index: 3 });
     expect(await isSettledNow(waiting)).toBe(false);
     expectSharedIndex(discovery, 3);
   });
@@ -489,7 +507,7 @@ describe("a long poll", () => {
     await waitForPolls(discovery);
     expect(await discovery.deleteToken(token)).toMatchObject({ index: 3, cluster: { token } });
     expect(await waiting).toEqual({ type: "gone" });
-    expect(await discovery.find(token)).toMatchObject({
+    expect(await discovery.tokens.find(token)).toMatchObject({
       tombstone: { reason: "deleted", at: NOW },
       index: 3,
     });
@@ -552,37 +570,40 @@ describe("token expiry", () => {
     const { discovery, clock, store } = await setUp();
     const { token } = await create(discovery);
     clock.now = NOW + HOUR_MS - 1;
-    expect(await discovery.find(token)).toMatchObject({ type: "live" });
-    expect(await discovery.findByLabel(getTokenLabel(token))).toBeDefined();
+    expect(await discovery.tokens.find(token)).toMatchObject({ type: "live" });
+    expect(await discovery.tokens.findByLabel(getTokenLabel(token))).toBeDefined();
     clock.now = NOW + HOUR_MS;
-    expect(await discovery.find(token)).toMatchObject({ type: "gone", tombstone: { reason: "expired" } });
-    expect(await discovery.findByLabel(getTokenLabel(token))).toBeUndefined();
+    expect(await discovery.tokens.find(token)).toMatchObject({
+      type: "gone",
+      tombstone: { reason: "expired" },
+    });
+    expect(await discovery.tokens.findByLabel(getTokenLabel(token))).toBeUndefined();
     expect((await awaitRejection(joinAs(discovery, token, 1))).code).toBe("token_expired");
     expect((await awaitRejection(discovery.deleteMember(token, getNodeId(1)))).code).toBe("token_expired");
     expect((await awaitRejection(discovery.deleteToken(token))).code).toBe("token_expired");
     expect(await listClusters(discovery)).toEqual([]);
     clock.now = NOW + 2 * HOUR_MS;
-    expect(await discovery.find(token)).toEqual({ type: "unknown", index: 2 });
+    expect(await discovery.tokens.find(token)).toEqual({ type: "unknown", index: 2 });
     expect(store.batches).toHaveLength(1);
   });
 
   test("lets a custom token be created again, before the collector runs", async () => {
     const { discovery, clock, settled } = await setUp();
     const token = "discovery/a" as Token;
-    const first = await discovery.createCustom(token, 3);
+    const first = await discovery.createCustom(token, { size: 3 });
     await joinAs(discovery, token, 1);
     await settled();
     clock.now = NOW + HOUR_MS;
     const changes: ClusterChange[] = [];
-    discovery.onChange((change) => changes.push(change));
-    const second = await discovery.createCustom(token, 5);
+    discovery.tokens.onChange((change) => changes.push(change));
+    const second = await discovery.createCustom(token, { size: 5 });
     expect(second).toMatchObject({ created: true, cluster: { size: 5, members: [], createdIndex: 4 } });
     expect(changes).toMatchObject([
       { before: { size: 3, members: [{ id: getNodeId(1) }] }, after: undefined },
       { before: undefined, after: { size: 5 } },
     ]);
     expect(first.created).toBe(true);
-    expect(await discovery.find(token)).toMatchObject({ type: "live", cluster: { size: 5 } });
+    expect(await discovery.tokens.find(token)).toMatchObject({ type: "live", cluster: { size: 5 } });
   });
 });
 
@@ -648,49 +669,50 @@ describe("DNS data:", () => {
     const { discovery } = await setUp();
     const cluster = await create(discovery);
     const label = getTokenLabel(cluster.token);
-    expect(await discovery.findByLabel(cluster.token)).toBeUndefined();
+    expect(await discovery.tokens.findByLabel(cluster.token)).toBeUndefined();
     for (const name of [label, label.slice("dns".length)])
-      expect((await discovery.find(name as Token)).type).toBe("unknown");
-    for (const name of [label, `discovery/${label}`]) await discovery.createCustom(name as Token, 1);
-    const claim = discovery.create({ size: 1, domain: `a.${label}.example.com` });
+      expect((await discovery.tokens.find(name as Token)).type).toBe("unknown");
+    for (const name of [label, `discovery/${label}`])
+      await discovery.createCustom(name as Token, { size: 1 });
+    const claim = discovery.create({ size: 1, settings: { domain: `a.${label}.example.com` } });
     expect((await awaitRejection(claim)).code).toBe("bad_domain");
-    expect(await discovery.findByLabel(label)).toEqual(cluster);
+    expect(await discovery.tokens.findByLabel(label)).toEqual(cluster);
     await discovery.deleteToken(cluster.token);
-    expect(await discovery.findByLabel(label)).toBeUndefined();
+    expect(await discovery.tokens.findByLabel(label)).toBeUndefined();
   });
 
   test("a cluster is found by its label, in any case, and by its domain", async () => {
     const { discovery } = await setUp();
     const minted = await create(discovery);
-    const custom = await discovery.createCustom("discovery/my-cluster" as Token, 3);
-    const owner = await discovery.create({ size: 3, domain: "a.example.com" });
-    expect(await discovery.findByLabel(getTokenLabel(minted.token).toUpperCase())).toEqual(minted);
-    expect(await discovery.findByLabel("My-Cluster")).toEqual(custom.cluster);
-    expect(await discovery.findByLabel("other")).toBeUndefined();
-    expect(await discovery.findByLabel("no label")).toBeUndefined();
-    expect(await discovery.findByDomain("a.example.com")).toEqual(owner);
-    expect(await discovery.findByDomain("example.com")).toBeUndefined();
-    expect(await discovery.hasDomainBelow("example.com")).toBe(true);
-    expect(await discovery.hasDomainBelow("a.example.com")).toBe(false);
+    const custom = await discovery.createCustom("discovery/my-cluster" as Token, { size: 3 });
+    const owner = await discovery.create({ size: 3, settings: { domain: "a.example.com" } });
+    expect(await discovery.tokens.findByLabel(getTokenLabel(minted.token).toUpperCase())).toEqual(minted);
+    expect(await discovery.tokens.findByLabel("My-Cluster")).toEqual(custom.cluster);
+    expect(await discovery.tokens.findByLabel("other")).toBeUndefined();
+    expect(await discovery.tokens.findByLabel("no label")).toBeUndefined();
+    expect(await discovery.tokens.findByDomain("a.example.com")).toEqual(owner);
+    expect(await discovery.tokens.findByDomain("example.com")).toBeUndefined();
+    expect(await discovery.tokens.hasDomainBelow("example.com")).toBe(true);
+    expect(await discovery.tokens.hasDomainBelow("a.example.com")).toBe(false);
   });
 
   test("a domain has one owner, even with concurrent claims, and is free after the owner is deleted", async () => {
     const { discovery } = await setUp();
-    const wanted = { size: 3, domain: "example.com" };
+    const wanted = { size: 3, settings: { domain: "example.com" } };
     const outcomes = await Promise.allSettled([discovery.create(wanted), discovery.create(wanted)]);
     expect(outcomes.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
     expect((await awaitRejection(discovery.create(wanted))).code).toBe("domain_taken");
-    const owner = await discovery.findByDomain("example.com");
+    const owner = await discovery.tokens.findByDomain("example.com");
     await discovery.deleteToken(owner?.token ?? ("" as Token));
-    expect((await discovery.create(wanted)).domain).toBe("example.com");
+    expect((await discovery.create(wanted)).settings.domain).toBe("example.com");
   });
 
-  test("a DNS token's members exist from its creation, and each uses an index", async () => {
+  test("a DNS token's members exist from its creation, which uses one index", async () => {
     const { discovery } = await setUp();
     const cluster = await discovery.create({ size: 3, members: listMembers(1, 2, 3) });
-    expect(cluster.sealedIndex).toBe(5);
-    expectSharedIndex(discovery, 5);
-    expect((await create(discovery)).createdIndex).toBe(selectByStore({ sqlite: 6, etcd: 2 }));
+    expect(cluster).toMatchObject({ kind: "dns", createdIndex: 2, members: listMembers(1, 2, 3) });
+    expectSharedIndex(discovery, 2);
+    expect((await create(discovery)).createdIndex).toBe(selectByStore({ sqlite: 3, etcd: 2 }));
   });
 });
 
@@ -723,7 +745,7 @@ describe("closing the service", () => {
     await expect(joinAs(discovery, token, 3)).rejects.toThrow("the service is stopping");
     await discovery.close();
     const again = await setUp({}, folder);
-    expect(await again.discovery.find(token)).toMatchObject({
+    expect(await again.discovery.tokens.find(token)).toMatchObject({
       cluster: { members: [{ id: getNodeId(1) }, { id: getNodeId(2) }] },
     });
   });
@@ -735,8 +757,9 @@ test("a change that the store rejects fails only the later changes of the same t
   const a = (await create(first.discovery)).token;
   const b = (await create(first.discovery)).token;
   await first.discovery.close();
+  // With this index, a record that lists m2 conflicts with the other token.
   new Database(join(first.folder, "registry.db"))
-    .exec("CREATE UNIQUE INDEX bug ON members (cluster) WHERE name IN ('m1', 'm2')")
+    .exec(`CREATE UNIQUE INDEX bug ON tokens (network) WHERE token = '${b}' OR instr(record, '"m2"')`)
     .close();
   const { discovery, store } = await setUp({}, first.folder);
   store.holding = true;
@@ -776,11 +799,11 @@ test.for([{ purpose: "deletion", time: NOW } as const, signedRegistration(NOW, 1
 
     for (const token of [victim.token, ownToken])
       expect((await awaitRejection(accept(token, envelope))).code).toBe("bad_signature");
-    expect(await discovery.find(victim.token as Token)).toEqual({
+    expect(await discovery.tokens.find(victim.token as Token)).toEqual({
       type: "live",
-      cluster: created.result.after,
+      cluster: created.result.state,
       index: created.index,
     });
-    expect((await discovery.find(ownToken as Token)).type).toBe("unknown");
+    expect((await discovery.tokens.find(ownToken as Token)).type).toBe("unknown");
   },
 );

@@ -183,7 +183,7 @@ test("a network that has used up its writes to etcd can still found clusters, an
 
 test("a flood of changes is only limited once etcd is a quarter full, and only for its own network", () => {
   const { charge, measure } = open({}, ETCD);
-  const large = { ...CLUSTER, label: "x".repeat(MIB / 2) };
+  const large = { ...CLUSTER, settings: { label: "x".repeat(MIB / 2) } };
   expect(new Set(Array.from({ length: 50 }, (_, at) => charge(large, large, at % 2 === 0)))).toEqual(
     new Set(["ok"]),
   );
@@ -200,7 +200,7 @@ test("a public service limits a network's rewrites even in an empty etcd, and st
     { publicHost: "example.com" },
     { ...ETCD, recordWrite: (bytes) => (written += bytes) },
   );
-  const large = { ...FOUNDED, label: "x".repeat(60 * KIB) };
+  const large = { ...FOUNDED, settings: { label: "x".repeat(60 * KIB) } };
   for (let repeat = 0; repeat < 500; repeat++) charge(large, large);
   expect(written).toBeLessThan(20 * MIB);
   expect(charge(CLUSTER, FOUNDED, true)).toBe("ok");

@@ -1,7 +1,6 @@
 /** Hostile clients repeat each kind of request that writes, until the service rejects it. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { isDnsToken } from "#discovery/rules/cluster.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { ServiceMetrics } from "#discovery/service/metrics.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
@@ -41,7 +40,7 @@ const getOutcome = (work: Promise<unknown>) => work.then(() => "ok", getErrorCod
 
 const getLongUrl = (n: number): string => `http://m${n}.${`${"h".repeat(58)}.`.repeat(4)}test:2380`;
 
-/** @param listed The number of members of a DNS token, each of which takes about 600 bytes. 0 creates an open token. */
+/** @param listed The number of members of a DNS token, each of which takes about 300 bytes. 0 creates an open token. */
 function create(discovery: Discovery, address: string, listed = 0) {
   const members = Array.from({ length: listed }, (_, n) => ({ name: `m${n}`, peerUrl: getLongUrl(n) }));
   return discovery.create({ size: listed || 3, caller: { from: address }, members });
@@ -104,7 +103,7 @@ test("in a full registry, existing tokens complete, report, announce and can be 
   const { discovery, clock } = await open({ storageBytesMax: MIB });
   const key = new TokenKey();
   await send(discovery, key, descriptor(NOW));
-  await discovery.createCustom(token, 3, { caller });
+  await discovery.createCustom(token, { size: 3, caller });
   await fill(discovery, from);
   await fill(discovery, ...Array.from({ length: 40 }, (_, n) => `198.51.${n}.1`));
   expect(await getOutcome(create(discovery, "203.0.113.1"))).toBe("storage_full");
@@ -141,7 +140,8 @@ test("tokens that were created empty cannot be filled beyond the limit", async (
   expect(sumBytes(usage.sums.total) / MIB).toSatisfy((part: number) => part > 0.8 && part < 15 / 16);
   await discovery.register(
     request(1, {
-      token: (await discovery.createCustom(token, 1, { caller: { from, keyName: "ops" } })).cluster.token,
+      token: (await discovery.createCustom(token, { size: 1, caller: { from, keyName: "ops" } })).cluster
+        .token,
     }),
   );
 });
@@ -156,7 +156,7 @@ test("the sums and the health are the same after a restart, and expiry empties t
   await send(discovery, degraded, announcement(NOW, 1, "split"));
   await send(discovery, deleted, { purpose: "deletion", time: NOW });
   await discovery.deleteToken((await create(discovery, from)).token);
-  await discovery.createCustom(token, 1, { caller: { from: "192.0.2.1", keyName: "ops" } });
+  await discovery.createCustom(token, { size: 1, caller: { from: "192.0.2.1", keyName: "ops" } });
   for (const n of [1, 2]) await discovery.register(request(n, { token, value: buildLongValue(n) }));
   await getOutcome(discovery.register(request(3, { token, value: "m3=nonsense" })));
   await discovery.close();
@@ -222,14 +222,16 @@ type Attack = (discovery: Discovery, n: number) => Promise<unknown>;
 
 const KEY = new TokenKey();
 const ATTACKS: Readonly<Record<string, Attack>> = {
-  "DNS tokens": (discovery) => create(discovery, from, 25),
+  "DNS tokens": (discovery) => create(discovery, from, 40),
   "edits of a DNS token": async (discovery, n) => {
-    const listed = (await listClusters(discovery)).find(isDnsToken) ?? (await create(discovery, from, 9));
+    const listed =
+      (await listClusters(discovery)).find(({ kind }) => kind === "dns") ??
+      (await create(discovery, from, 9));
     await discovery.editMember(listed.token, { name: "m0", peerUrl: getLongUrl(100 + n) }, caller);
   },
   "custom tokens and deletions": async (discovery) => {
     const long = "é".repeat(500) as Token;
-    await discovery.createCustom(long, 3, { caller });
+    await discovery.createCustom(long, { size: 3, caller });
     await discovery.deleteToken(long, caller);
   },
   proxies: (discovery, n) => discovery.register(request(n, { token, from: `2001:db8::${n}` })),
@@ -252,7 +254,7 @@ const ATTACKS: Readonly<Record<string, Attack>> = {
   "lost responses": async (discovery) => {
     const v3 = request(1, { token, from, protocol: "v3", value: buildLongValue(1) });
     const { member: lost } = await discovery.register(v3);
-    await discovery.find(token);
+    await discovery.tokens.find(token);
     discovery.recordLostResponse(token, lost.id, lost.createdIndex);
   },
   refusals: (discovery, n) =>
@@ -271,7 +273,7 @@ test.each(Object.entries(ATTACKS))(
     const a = await start();
     const b = await start();
     await time.run(a.registry.saveTime(time.now));
-    await time.run(a.discovery.createCustom(token, 3));
+    await time.run(a.discovery.createCustom(token, { size: 3 }));
     for (const { machine } of [a, b])
       machine.plan = (txn) => {
         for (const write of listWrites(txn))

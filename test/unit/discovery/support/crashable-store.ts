@@ -20,7 +20,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 export interface CrashableStore<Location> {
   readonly create: () => Location;
   readonly storage: (location: Location) => Storage<Location>;
-  readonly open: (location: Location) => Promise<Registry>;
+  readonly open: (location: Location, zoneSettings?: string) => Promise<Registry>;
   readonly openSource: (location: Location) => Promise<CopySource>;
   readonly openTarget: (location: Location) => Promise<CopyTarget>;
 }
@@ -28,7 +28,11 @@ export interface CrashableStore<Location> {
 export const SQLITE: CrashableStore<string> = {
   create: createTemporaryFolder,
   storage: createFolderStorage,
-  open: (folder) => openSqliteRegistry(join(folder, REGISTRY_FILE)),
+  async open(folder, zoneSettings) {
+    const registry = await openSqliteRegistry(join(folder, REGISTRY_FILE));
+    if (zoneSettings !== undefined) await registry.startJournal(zoneSettings);
+    return registry;
+  },
   openSource: (folder) => openSqliteSource(join(folder, REGISTRY_FILE)),
   openTarget: (folder) => SqliteTarget.open(join(folder, REGISTRY_FILE), "registry", 1),
 };
@@ -49,9 +53,9 @@ export const ETCD: CrashableStore<MemoryEtcd> = {
       return () => etcd.listeners.delete(listener);
     },
   }),
-  open(etcd) {
+  open(etcd, zoneSettings) {
     const machine = new SmallPageMachine(new TimeWithoutLimits(), etcd);
-    return EtcdRegistry.open({ keyspace: machine, timers: machine, prefix: LAYOUT.prefix });
+    return EtcdRegistry.open({ keyspace: machine, timers: machine, prefix: LAYOUT.prefix, zoneSettings });
   },
   openSource: (etcd) => openEtcdSource(connect(etcd)),
   openTarget: (etcd) => EtcdTarget.open(connect(etcd), 1),

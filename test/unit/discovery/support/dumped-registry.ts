@@ -1,4 +1,4 @@
-/** A SQLite registry as version 0.5 wrote it. */
+/** A SQLite registry as version 0.6 wrote it. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -10,7 +10,8 @@ export const DUMPED_TOKEN = "ab5729a5a3dc9f0af9646eaef88c4bdd" as Token;
 /** @param changes SQL to run after the dump. */
 export function writeDumpedRegistry(path: string, changes = ""): void {
   const db = new Database(path);
-  db.exec(readFileSync(join(import.meta.dirname, "registry-format-19.sql"), "utf8"));
+  db.pragma("synchronous = OFF");
+  db.exec(readFileSync(join(import.meta.dirname, "registry-format-20.sql"), "utf8"));
   db.exec(changes);
   db.close();
 }

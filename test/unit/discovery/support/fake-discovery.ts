@@ -5,15 +5,24 @@
 
 import type { ClusterSource } from "#discovery/dns/responder.ts";
 import type { ChangeListener, ClusterChange } from "#discovery/registry/change-listeners.ts";
-import { type OnDamaged, type RegistryVersion, toPublishedOrNothing } from "#discovery/registry/journal.ts";
-import type { MemberId, Token, TokenCluster, TokenMember } from "#discovery/rules/cluster.ts";
+import { type RegistryVersion, toPublishedOrNothing } from "#discovery/registry/journal.ts";
+import { createDamageError, type OnDamaged } from "#discovery/registry/store.ts";
+import {
+  isTokenRecord,
+  type MemberId,
+  type OpenCluster,
+  type Token,
+  type TokenCluster,
+  type TokenMember,
+} from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { getDnsLabel } from "#discovery/rules/dns-label.ts";
-import type { PublishedCluster } from "#discovery/rules/dns-records.ts";
+import { type PublishedCluster, toPublishedCluster } from "#discovery/rules/dns-records.ts";
 
 export interface CreateOptions {
   readonly size: number;
   readonly domain?: string | undefined;
-  readonly kind?: TokenCluster["kind"];
+  readonly isCustom?: boolean;
 }
 
 export class FakeDiscovery implements ClusterSource {
@@ -27,16 +36,17 @@ export class FakeDiscovery implements ClusterSource {
   /** If set, reads fail with this error. */
   failure: Error | undefined;
 
-  create(token: string, { size, domain, kind = "minted" }: CreateOptions): TokenCluster {
+  create(token: string, { size, domain, isCustom = false }: CreateOptions): OpenCluster {
     this.index++;
-    const cluster: TokenCluster = {
+    const cluster: OpenCluster = {
       token: token as Token,
-      kind,
+      kind: "open",
+      isCustom,
       size,
       createdIndex: this.index,
       createdAt: 0,
       expiresAt: undefined,
-      domain,
+      settings: { domain },
       members: [],
       removed: [],
       sealedIndex: undefined,
@@ -48,7 +58,7 @@ export class FakeDiscovery implements ClusterSource {
    * Registers a member.
    * @param value `NAME=URL[,NAME=URL…]`.
    */
-  register(token: string, value: string, id?: string): TokenCluster {
+  register(token: string, value: string, id?: string): OpenCluster {
     const cluster = this.#getLive(token);
     this.index++;
     const pairs = value.split(",").map((pair) => pair.split("=", 2));
@@ -70,13 +80,13 @@ export class FakeDiscovery implements ClusterSource {
   }
 
   /** Creates a complete cluster like the one in etcd's documentation: infra0, infra1 … at 10.0.1.10, 10.0.1.11 … */
-  createExample(token: string, size: number, domain?: string): TokenCluster {
+  createExample(token: string, size: number, domain?: string): OpenCluster {
     let cluster = this.create(token, { size, domain });
     for (let n = 0; n < size; n++) cluster = this.register(token, `infra${n}=http://10.0.1.${10 + n}:2380`);
     return cluster;
   }
 
-  remove(token: string, name: string): TokenCluster {
+  remove(token: string, name: string): OpenCluster {
     const cluster = this.#getLive(token);
     this.index++;
     return this.#save({ ...cluster, members: cluster.members.filter((member) => member.name !== name) });
@@ -97,38 +107,40 @@ export class FakeDiscovery implements ClusterSource {
 
   findByDomain(domain: string): Promise<TokenCluster | undefined> {
     return this.#read(`domain ${domain}`, () =>
-      [...this.clusters.values()].find((cluster) => cluster.domain === domain),
+      [...this.clusters.values()].find((cluster) => cluster.settings.domain === domain),
     );
   }
 
   hasDomainBelow(domain: string): Promise<boolean> {
     return this.#read(`below ${domain}`, () =>
-      [...this.clusters.values()].some((cluster) => cluster.domain?.endsWith(`.${domain}`) === true),
+      [...this.clusters.values()].some((cluster) => cluster.settings.domain?.endsWith(`.${domain}`) === true),
     );
   }
 
   /** Returns a copy of the current state, without a journal. */
-  readVersion(): Promise<RegistryVersion> {
+  readVersion(onDamaged: OnDamaged): Promise<RegistryVersion> {
     const clusters = [...this.clusters.values()];
     const find = (isWanted: (cluster: TokenCluster) => boolean) =>
       Promise.resolve(toPublishedOrNothing(clusters.find(isWanted)));
     return Promise.resolve({
       index: this.index,
       find: (token) => find((cluster) => cluster.token === token),
-      findByDomain: (domain) => find((cluster) => cluster.domain === domain),
-      all: (onDamaged) => this.#publishAll(clusters, onDamaged),
+      findByDomain: (domain) => find((cluster) => cluster.settings.domain === domain),
+      all: () => this.#publishAll(clusters, onDamaged),
       countTokens: () => Promise.resolve(clusters.length),
       findChanges: () => Promise.resolve(undefined),
     });
   }
 
+  /** Skips the records that fail their schema, as both stores do. */
   async *#publishAll(
     clusters: readonly TokenCluster[],
     onDamaged: OnDamaged,
   ): AsyncIterable<PublishedCluster> {
-    for (const cluster of clusters) {
-      const published = await this.#read("transfer", () => toPublishedOrNothing(cluster, onDamaged));
-      if (published !== undefined) yield published;
+    for (const [at, cluster] of clusters.entries()) {
+      const isIntact = await this.#read("transfer", () => isTokenRecord(cluster.token, cluster));
+      if (isIntact) yield toPublishedCluster(cluster);
+      else onDamaged(createDamageError("in memory", `row ${at + 1}`));
     }
   }
 
@@ -143,13 +155,13 @@ export class FakeDiscovery implements ClusterSource {
     return this.#listeners.size;
   }
 
-  #getLive(token: string): TokenCluster {
+  #getLive(token: string): OpenCluster {
     const cluster = this.clusters.get(token);
     if (cluster === undefined) throw new Error(`no token ${token}`);
-    return cluster;
+    return requireOpen(cluster);
   }
 
-  #save(after: TokenCluster): TokenCluster {
+  #save(after: OpenCluster): OpenCluster {
     const before = this.clusters.get(after.token);
     this.clusters.set(after.token, after);
     this.#notify({ token: after.token, before, after });

@@ -1,7 +1,16 @@
 /** Fixtures for the discovery service's tests: rules, requests, and clusters that are built with the real rules. */
 import type { Registry } from "#discovery/registry/registry.ts";
-import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { createCluster, registerMember } from "#discovery/rules/cluster-rules.ts";
+import type {
+  DnsCluster,
+  MemberId,
+  OpenCluster,
+  SignedCluster,
+  Token,
+  TokenCluster,
+} from "#discovery/rules/cluster.ts";
+import { registerMember, requireOpen, type StoredTokenState } from "#discovery/rules/cluster-rules.ts";
+import { createCluster } from "#discovery/rules/create-cluster.ts";
+import { requireEditable } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest, ListedMember, RegisterRequest } from "#discovery/rules/requests.ts";
 import type { Rules } from "#discovery/rules/rule-inputs.ts";
@@ -17,8 +26,21 @@ export function rules(changes: Partial<Rules> = {}): Rules {
   return { maxSize: 100, tokenTtlMs: HOUR_MS, allowedDomains: ["example.com"], ...changes };
 }
 
-export function newCluster(size: number, changes: Partial<CreateRequest> = {}): TokenCluster {
-  return createCluster(rules(), TOKEN, { size, ...changes }, { now: NOW, nextIndex: 2 });
+export function newCluster(size: number, changes: Partial<Omit<CreateRequest, "members">> = {}): OpenCluster {
+  return requireOpen(createCluster(rules(), TOKEN, { size, ...changes }, { now: NOW, nextIndex: 2 }));
+}
+
+export function newDnsCluster(
+  members: readonly ListedMember[],
+  changes: Partial<CreateRequest> = {},
+): DnsCluster {
+  const creation = { size: members.length, members, ...changes };
+  return requireEditable(createCluster(rules(), TOKEN, creation, { now: NOW, nextIndex: 2 }));
+}
+
+export function requireSigned(state: StoredTokenState): SignedCluster {
+  if (state?.kind !== "signed") throw new Error(`expected a signed token, but its kind is ${state?.kind}`);
+  return state;
 }
 
 /** The registration of node `n` as etcd makes it: `m1=http://10.0.0.1:2380` from `10.0.0.1`. */
@@ -61,7 +83,7 @@ export function buildLongValue(n: number): string {
 }
 
 /** Returns the first index that the cluster has not used. */
-export function getNextIndex(cluster: TokenCluster): number {
+export function getNextIndex(cluster: OpenCluster): number {
   return (
     Math.max(
       cluster.createdIndex,
@@ -73,9 +95,9 @@ export function getNextIndex(cluster: TokenCluster): number {
 
 /** Returns the cluster after these registrations, each of which must succeed. */
 export function withRegistrations(
-  cluster: TokenCluster,
+  cluster: OpenCluster,
   ...requests: readonly RegisterRequest[]
-): TokenCluster {
+): OpenCluster {
   return requests.reduce(
     (before, next) => registerMember(before, next, { now: NOW, nextIndex: getNextIndex(before) }).cluster,
     cluster,
@@ -83,7 +105,7 @@ export function withRegistrations(
 }
 
 /** Builds a complete cluster of nodes 1 to `size`. */
-export function newCompleteCluster(size: number): TokenCluster {
+export function newCompleteCluster(size: number): OpenCluster {
   return withRegistrations(newCluster(size), ...Array.from({ length: size }, (_node, at) => request(at + 1)));
 }
 
@@ -115,7 +137,7 @@ export async function listClusters(source: Discovery | Registry): Promise<TokenC
   let cursor: string | undefined;
   do {
     const query = { limit: 1000, cursor };
-    const page = await ("list" in source ? source.list(query) : source.readPage(query));
+    const page = await ("tokens" in source ? source.tokens.list(query) : source.readPage(query));
     clusters.push(...page.clusters);
     cursor = page.next;
   } while (cursor !== undefined);

@@ -1,12 +1,12 @@
 /** Clusters and changes for tests that fill a store. */
 import { createHash } from "node:crypto";
-import type { StoreChange } from "#discovery/registry/store.ts";
-import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { createCluster } from "#discovery/rules/cluster-rules.ts";
+import { type StoreChange, toStoreChange } from "#discovery/registry/store.ts";
+import type { Token, TokenCluster, TokenRecord } from "#discovery/rules/cluster.ts";
+import { createCluster } from "#discovery/rules/create-cluster.ts";
 import { NOW, rules } from "./make.ts";
 
-export function save(after: TokenCluster, before?: TokenCluster): StoreChange {
-  return { token: after.token, before, after };
+export function save(after: TokenRecord, before?: TokenCluster): StoreChange {
+  return toStoreChange(before, after);
 }
 
 export function newNumberedCluster(n: number): TokenCluster {

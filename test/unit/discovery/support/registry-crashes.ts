@@ -60,8 +60,8 @@ export async function crashDuringExpiry<Location>(
         await resumed.close();
         const swept = await store.open(copy);
         await swept.runHousekeeping(async (tokens) => {
-          expect(await tokens.listExpired(resumed.now(), 1), "expired tokens").toEqual([]);
-          expect(await tokens.forget(resumed.now(), 1), "old tombstones").toBe(0);
+          expect(await tokens.listExpired(resumed.tokens.now(), 1), "expired tokens").toEqual([]);
+          expect(await tokens.forget(resumed.tokens.now(), 1), "old tombstones").toBe(0);
         });
         const { clusters } = await swept.stats();
         const visible = await history.restart(swept);

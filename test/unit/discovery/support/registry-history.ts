@@ -1,7 +1,9 @@
 /** Sends random requests to a service, and keeps a plain model of what its clients must see afterwards. */
+
 import assert from "node:assert/strict";
 import type { Registry } from "#discovery/registry/registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { computeHashedLabel } from "#discovery/rules/dns-label.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { Random } from "#test/sim/random.ts";
@@ -63,7 +65,7 @@ export class RegistryHistory {
     }
     await discovery.saveTime();
     for (const token of CUSTOM_TOKENS) {
-      const { index } = await discovery.find(token);
+      const { index } = await discovery.tokens.find(token);
       this.#pastIndexes.set(token, index);
     }
   }
@@ -88,17 +90,17 @@ export class RegistryHistory {
     const lines: string[] = [];
     const live: Token[] = [];
     for (const { token, domain, idempotencyHash } of this.#tokens.values()) {
-      const found = await discovery.find(token);
+      const found = await discovery.tokens.find(token);
       const label = computeHashedLabel(token);
       const owner = found.type === "live" ? token : undefined;
-      if (label !== undefined) assert.equal((await discovery.findByLabel(label))?.token, owner);
-      if (domain !== undefined) assert.equal((await discovery.findByDomain(domain))?.token, owner);
+      if (label !== undefined) assert.equal((await discovery.tokens.findByLabel(label))?.token, owner);
+      if (domain !== undefined) assert.equal((await discovery.tokens.findByDomain(domain))?.token, owner);
       if (found.type === "unknown") continue;
       if (idempotencyHash !== undefined)
         assert.equal(await registry.findTokenByIdempotencyHash(idempotencyHash), token);
       if (found.type === "gone") lines.push(`${token} ${found.tombstone.reason} at ${found.tombstone.at}`);
       else {
-        const { members, expiresAt = Infinity } = found.cluster;
+        const { members, expiresAt = Infinity } = requireOpen(found.cluster);
         lines.push(`${token} has [${members.map(({ name }) => name).join()}] until ${expiresAt}`);
         live.push(token);
       }
@@ -124,7 +126,7 @@ export class RegistryHistory {
   /** A member that still waits on an earlier token of the same name must not miss the events of the new one. */
   async #checkIndexes(discovery: Discovery): Promise<void> {
     for (const [token, pastIndex] of this.#pastIndexes) {
-      const { index, created } = await discovery.createCustom(token, SIZE);
+      const { index, created } = await discovery.createCustom(token, { size: SIZE });
       assert.ok(index >= pastIndex + (created ? 1 : 0), `${token} has index ${index} after ${pastIndex}`);
     }
   }
@@ -152,14 +154,14 @@ export class RegistryHistory {
     const endsAt = domain === undefined ? this.#now + TTL_MS : Infinity;
     return this.#change(
       () => this.#tokens.set(token, { token, domain, idempotencyHash, members: [], endsAt, end: "expired" }),
-      () => discovery.create({ size: SIZE, domain, idempotencyHash }),
+      () => discovery.create({ size: SIZE, settings: { domain }, idempotencyHash }),
     );
   }
 
   #createCustom(discovery: Discovery, token: Token): Promise<void> {
     return this.#change(
       () => this.#tokens.set(token, { token, members: [], endsAt: this.#now + TTL_MS, end: "expired" }),
-      () => discovery.createCustom(token, SIZE),
+      () => discovery.createCustom(token, { size: SIZE }),
     );
   }
 

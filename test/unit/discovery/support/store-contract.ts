@@ -1,14 +1,11 @@
 /** The contract of every store. Each test has its own location, and reopening that location simulates a restart. */
+
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import type { StoreChange } from "#discovery/registry/store.ts";
-import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import {
-  confirmFounder,
-  createCluster,
-  createCustomCluster,
-  toTombstoneAt,
-} from "#discovery/rules/cluster-rules.ts";
+import type { OpenCluster, Token, TokenCluster } from "#discovery/rules/cluster.ts";
+import { confirmFounder, requireOpen, toTombstoneAt } from "#discovery/rules/cluster-rules.ts";
+import { createCluster, createCustomCluster } from "#discovery/rules/create-cluster.ts";
 import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { removeMember } from "#discovery/rules/remove-member.ts";
@@ -23,10 +20,12 @@ import {
   listMembers,
   NOW,
   newCluster,
+  newDnsCluster,
   request,
   rules,
   withRegistrations,
 } from "./make.ts";
+import { save } from "./numbered.ts";
 import { announcement, descriptor, registration, report } from "./signed-messages.ts";
 
 /** A location for a registry, which is empty at first. */
@@ -54,20 +53,11 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       await store.close();
       store = await place.open();
     };
-    const save = (after: TokenCluster, before?: TokenCluster): StoreChange => ({
-      token: after.token,
-      before,
-      after,
-    });
-    const deletion = (cluster: TokenCluster, now: number): StoreChange => ({
-      token: cluster.token,
-      before: cluster,
-      after: undefined,
-      tombstone: toTombstoneAt(rules(), cluster, now),
-    });
+    const deletion = (cluster: TokenCluster, now: number): StoreChange =>
+      save(toTombstoneAt(rules(), cluster, now), cluster);
     const token = (n: number): Token => n.toString(16).padStart(32, "0") as Token;
-    const make = (n: number, createdIndex: number, now = NOW): TokenCluster =>
-      createCluster(rules(), token(n), { size: 3 }, { now, nextIndex: createdIndex });
+    const make = (n: number, createdIndex: number, now = NOW): OpenCluster =>
+      requireOpen(createCluster(rules(), token(n), { size: 3 }, { now, nextIndex: createdIndex }));
     const listAll = async (): Promise<TokenCluster[]> => {
       const all: TokenCluster[] = [];
       for (let cursor: string | undefined = "0"; cursor !== undefined; ) {
@@ -110,14 +100,14 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         });
       const complete = withRegistrations(empty, v3(1), v3(2));
       expect(complete.members.map(({ protocol }) => protocol)).toEqual(["v3", "v3"]);
-      store.commit([{ token: complete.token, before: empty, after: complete }], 4);
+      store.commit([save(complete, empty)], 4);
       expect(store.load(empty.token)).toEqual(complete);
       await restart();
       expect(store.load(empty.token)).toEqual(complete);
     });
 
     test("keeps each edit of a DNS token after a restart", async () => {
-      let before = newCluster(2, { members: listMembers(1, 2) });
+      let before = newDnsCluster(listMembers(1, 2));
       store.commit([save(before)], 4);
       const edits = [
         { name: "m3", peerUrl: getNodeUrl(3) },
@@ -128,9 +118,9 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       ];
       for (const [at, edit] of edits.entries()) {
         const nextIndex = 5 + at;
-        const { cluster } = editMemberList(rules(), before, edit, { now: NOW, nextIndex });
+        const { cluster } = editMemberList(rules(), before, edit);
         store.commit([save(cluster, before)], nextIndex);
-        expect(await store.stats()).toMatchObject({ clusters: 1, members: cluster.size });
+        expect(await store.stats()).toMatchObject({ clusters: 1, members: cluster.members.length });
         await restart();
         expect(store.load(cluster.token)).toEqual(cluster);
         before = cluster;
@@ -138,7 +128,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
     });
 
     test("keeps registrations, confirmations, retries, deletions, completion and proxies", async () => {
-      const steps: ((cluster: TokenCluster) => TokenCluster)[] = [
+      const steps: ((cluster: OpenCluster) => OpenCluster)[] = [
         (cluster) => withRegistrations(cluster, request(1)),
         (cluster) => withRegistrations(cluster, request(2)),
         (cluster) => confirmFounder(cluster, getNodeId(1), 3)?.cluster ?? cluster,
@@ -219,7 +209,13 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       const cluster = withRegistrations(newCluster(3), request(1));
       store.commit([save(cluster)], 3);
       store.commit([deletion(cluster, NOW + 5)], 4);
-      const tombstone = { token: cluster.token, reason: "deleted", at: NOW + 5, forgetAt: NOW + 5 + HOUR_MS };
+      const tombstone = {
+        kind: "tombstone",
+        token: cluster.token,
+        reason: "deleted",
+        at: NOW + 5,
+        forgetAt: NOW + 5 + HOUR_MS,
+      };
       expect(store.load(cluster.token)).toEqual(tombstone);
       expect(await store.stats()).toMatchObject({ clusters: 0, members: 0 });
       await restart();
@@ -234,7 +230,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
     test("keeps a recreated custom token when its old tombstone is removed", async () => {
       const chosen = "discovery/a" as Token;
       const custom = (createdIndex: number): TokenCluster =>
-        createCustomCluster(rules(), chosen, 3, undefined, { now: NOW, nextIndex: createdIndex });
+        createCustomCluster(rules(), chosen, { size: 3 }, undefined, { now: NOW, nextIndex: createdIndex });
       store.commit([save(custom(2))], 2);
       store.commit([deletion(custom(2), NOW), save(custom(4))], 4);
       expect(store.load(chosen)).toEqual(custom(4));
@@ -252,7 +248,11 @@ export function describeStoreContract(name: string, createLocation: () => Promis
         make(3, 4, NOW + 20),
         make(4, 5, NOW + 40),
       ];
-      const forEver: TokenCluster = { ...make(5, 6), domain: "example.com", expiresAt: undefined };
+      const forEver: TokenCluster = {
+        ...make(5, 6),
+        settings: { domain: "example.com" },
+        expiresAt: undefined,
+      };
       store.commit(
         [...clusters, forEver].map((cluster) => save(cluster)),
         6,
@@ -327,7 +327,7 @@ export function describeStoreContract(name: string, createLocation: () => Promis
     test("finds a cluster by its domain, and reports whether one exists below a domain", async () => {
       const own = (n: number, domain: string): TokenCluster => ({
         ...make(n, n + 1),
-        domain,
+        settings: { domain },
         expiresAt: undefined,
       });
       const upper = own(1, "example.com");

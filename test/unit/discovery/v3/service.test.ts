@@ -506,8 +506,9 @@ describe("a v3 watch", () => {
     expect(await watching.ended).toMatch(/^14 etcdserver: server stopped/);
   });
 
-  test('ends with "server stopped" if it is the oldest when its token has too many', () => {
-    const watches = trackWatches({ onChange: () => () => {} }, silentLogger);
+  test('ends with "server stopped" if it is the oldest when its token has too many', async () => {
+    const { discovery } = await openServer();
+    const watches = trackWatches(discovery, silentLogger);
     const ended: string[] = [];
     const watch = (name: string): Parameters<Watches["add"]>[0] => {
       const self: Parameters<Watches["add"]>[0] = {

@@ -19,7 +19,7 @@ export function optionsFor(registry: FakeDiscovery, changed: Partial<DnsOptions>
     allowTransfer: [],
     nameServers: [],
     nameServerAddresses: [],
-    discovery: registry,
+    tokens: registry,
     logger: silentLogger,
     ...changed,
   };

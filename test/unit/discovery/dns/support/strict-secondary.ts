@@ -20,9 +20,14 @@ export function createPrimary(discovery: Discovery, clientPort = 2379): ZoneTran
     clientPort,
     nameServers: [],
     nameServerAddresses: [ADDRESS],
-    discovery,
+    tokens: discovery.tokens,
   });
-  return new ZoneTransfers({ responder, discovery, allowed: new Networks([ADDRESS]), logger: silentLogger });
+  return new ZoneTransfers({
+    responder,
+    tokens: discovery.tokens,
+    allowed: new Networks([ADDRESS]),
+    logger: silentLogger,
+  });
 }
 
 export class StrictSecondary {

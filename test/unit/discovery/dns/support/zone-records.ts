@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import type { Responder } from "#discovery/dns/responder.ts";
 import { ZoneContents } from "#discovery/dns/transfer.ts";
 import type { Zone } from "#discovery/dns/zone.ts";
@@ -11,8 +12,6 @@ export async function listZoneRecords(
   discovery: FakeDiscovery,
   zone: Zone,
 ): Promise<RRset[]> {
-  const contents = new ZoneContents(zone, responder, (_token, error) => {
-    throw error;
-  });
-  return (await collectAll(contents.listAll(await discovery.readVersion()))).flat();
+  const contents = new ZoneContents(zone, responder, assert.ifError);
+  return (await collectAll(contents.listAll(await discovery.readVersion(assert.ifError)))).flat();
 }

@@ -14,6 +14,7 @@ import type { MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   BASE_URL,
   newCluster,
+  newDnsCluster,
   request,
   TOKEN,
   withRegistrations,
@@ -92,7 +93,7 @@ test("each member of a DNS token has its own command, which uses its DNS name fo
     { name: "a", peerUrl: "http://a.test:2380" },
     { name: "b", peerUrl: "http://[fd00::2]:7001" },
   ];
-  const cluster = newCluster(2, { members, domain: "e.example.com" });
+  const cluster = newDnsCluster(members, { settings: { domain: "e.example.com" } });
   const withDns = { ...context, domain: "e.example.com" };
   const [byDns, byNode] = startCommands(cluster, withDns, "DNS SRV");
   expect(listStartMethods(cluster, withDns).map(({ label }) => label)).toEqual(["DNS SRV"]);
@@ -142,7 +143,7 @@ test.each([
 });
 
 test("commands use the token's client port", () => {
-  const [offer] = startCommands(newCluster(3, { clientPort: 4001 }), context);
+  const [offer] = startCommands(newCluster(3, { settings: { clientPort: 4001 } }), context);
   expect(offer?.commands[0]?.text).toContain("--listen-client-urls http://$IP:4001,http://127.0.0.1:4001");
 });
 
@@ -192,7 +193,7 @@ test("members that are listed on neighbouring ports get client ports that are fr
     name: `m${port}`,
     peerUrl: `http://localhost:${port}`,
   }));
-  const text = localText(newCluster(3, { members }), "DNS SRV");
+  const text = localText(newDnsCluster(members), "DNS SRV");
   expect(new Set(text.match(/localhost:\d+/g)).size).toBe(6);
   expect(text).toMatch(/--discovery-srv d\.test \\\n +--name-server 127\.0\.0\.1:8053 /);
 });

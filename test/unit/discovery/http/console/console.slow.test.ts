@@ -310,14 +310,14 @@ test("names and searches cannot inject markup or reverse the text of a page", as
 test("a custom token has a page, although neither its link nor the list's positions reveal it", async () => {
   const { discovery, text, firstId, post, clock } = await open();
   const tokens = Array.from({ length: 26 }, (_, at) => `_etcd/registry/hush${at}` as Token);
-  await Promise.all(tokens.map((token) => discovery.createCustom(token, 3)));
+  await Promise.all(tokens.map((token) => discovery.createCustom(token, { size: 3 })));
   expect(await text("list")).toMatch(/^(?!.*(?:hush|68757368)).*rel="next"/s);
   const id = await firstId();
   expect(await text(`token?id=${id}`)).toContain("hush");
   expect(await text(`token?id=${id}00`)).toContain("Token not found");
   await Promise.all(tokens.map((token) => discovery.deleteToken(token)));
   clock.now++;
-  await Promise.all(tokens.map((token) => discovery.createCustom(token, 3)));
+  await Promise.all(tokens.map((token) => discovery.createCustom(token, { size: 3 })));
   expect((await post(`delete?id=${id}`)).status).toBe(404);
 });
 
@@ -335,12 +335,13 @@ test("a visit does not wait for the scan of a large registry, which keeps only t
   const refused = await create("refused", 2, "a", "a");
   for (const label of ["a", "b", "c"]) await create(label, 2, "a");
   const gate = Promise.withResolvers<void>();
-  const list = vi.fn<typeof discovery.list>(async (query) => {
+  const readPage = discovery.tokens.list.bind(discovery.tokens);
+  const list = vi.spyOn(discovery.tokens, "list").mockImplementation(async (query) => {
     if (query.cursor !== undefined) await gate.promise;
-    return discovery.list(query);
+    return readPage(query);
   });
   const limits = { stepTokens: 1, listedMax: 1 };
-  const scan = new AttentionScan({ list, systemNow: discovery.systemNow }, silentLogger, {
+  const scan = new AttentionScan(discovery, silentLogger, {
     isPublic: false,
     limits,
   });
@@ -356,7 +357,7 @@ test("the first page of a large registry reads only its own tokens, and gives no
   await Promise.all(Array.from({ length: 1000 }, () => discovery.create({ size: 3 })));
   await create("proxied", 1, "a", "b");
   await create("half", 2, "a");
-  const list = vi.spyOn(discovery, "list");
+  const list = vi.spyOn(discovery.tokens, "list");
   const countRead = async (): Promise<number> => {
     const pages = await Promise.all(list.mock.results.map(({ value }) => value as Promise<ClusterPage>));
     list.mockClear();
@@ -377,7 +378,7 @@ test("the list does not wait for a front end that is still counting, and says wh
     ...discovery.storage.state,
     isCounting: true,
   });
-  const stats = vi.spyOn(discovery, "stats");
+  const stats = vi.spyOn(discovery.tokens, "stats");
   expect(await text("list")).toMatch(/>All<\/a>.*still counting.*>payments</s);
   expect(stats).not.toHaveBeenCalled();
 });
@@ -387,13 +388,14 @@ test("stopping the service during the scan of a large registry logs no failure",
   for (const label of ["a", "b", "c"]) await create(label, 2, "a");
   const logged: string[] = [];
   const ended = Promise.withResolvers<void>();
-  const list: typeof discovery.list = async (query) => {
-    if (query.cursor === undefined) return discovery.list(query);
+  const readPage = discovery.tokens.list.bind(discovery.tokens);
+  vi.spyOn(discovery.tokens, "list").mockImplementation(async (query) => {
+    if (query.cursor === undefined) return readPage(query);
     await discovery.close();
-    return discovery.list(query).finally(ended.resolve);
-  };
+    return readPage(query).finally(ended.resolve);
+  });
   const logger = createLogger("debug", (line) => logged.push(line));
-  await new AttentionScan({ list, systemNow: discovery.systemNow }, logger, {
+  await new AttentionScan(discovery, logger, {
     isPublic: false,
     limits: { stepTokens: 1, listedMax: 1 },
   }).read();

@@ -18,7 +18,7 @@ test.for([
     const signInLink = new SignInLink();
     const { app, discovery, clock } = await openHarness({ console: { signInLink } });
     const create = (label: string, from: string, size = 1) =>
-      discovery.create({ size, label, caller: { from } });
+      discovery.create({ size, settings: { label }, caller: { from } });
     for (const [label, from] of Object.entries({ a: "192.0.2.1", b: "192.0.3.1", c: "192.0.4.1" })) {
       await create(label, from, label === "b" ? 15 : 1);
       clock.now += HOUR_MS;
@@ -38,7 +38,7 @@ test.for([
     clock.now += 1;
     await create("late", "192.0.2.1");
     expect((await send("/admin/networks", { method: "POST", headers, body })).status).toBe(303);
-    const kept = new Set((await listClusters(discovery)).map(({ label }) => label));
+    const kept = new Set((await listClusters(discovery)).map(({ settings }) => settings.label));
     expect(["a", "b", "c", "fresh", "late"].filter((label) => !kept.has(label))).toEqual(deleted);
   },
 );

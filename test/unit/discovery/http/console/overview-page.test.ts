@@ -63,7 +63,7 @@ test("on a public service, only clusters that were created with a key change the
   const options = readOptions("--public=discovery.example.com", "--listen-http=http://127.0.0.1:0");
   const { read, discovery, createToken, put } = await open({ options: { ...options, listenDns: [] } });
   const caller = { from: "127.0.0.1", keyName: "ops" };
-  const { token } = await discovery.create({ size: 2, label: "ours", caller });
+  const { token } = await discovery.create({ size: 2, settings: { label: "ours" }, caller });
   const foreign = await createToken("?size=3&label=theirs");
   await put(`${foreign}/a1`, "infra1=http://10.0.1.11:2380");
   await put(`${foreign}/a2`, "infra1=http://10.0.1.12:2380");

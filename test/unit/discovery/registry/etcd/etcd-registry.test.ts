@@ -5,20 +5,14 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import { STALE_MS_MAX } from "#discovery/registry/etcd/etcd-registry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { hashToken } from "#discovery/rules/hash-token.ts";
 import { EtcdError } from "#etcd-api/client/etcd-error.ts";
 import { RPC_ERRORS } from "#etcd-api/proto/rpc-error.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
-import {
-  buildLongValue,
-  HOUR_MS,
-  listClusters,
-  newCluster,
-  request,
-} from "#test/unit/discovery/support/make.ts";
+import { buildLongValue, HOUR_MS, listClusters, request, TOKEN } from "#test/unit/discovery/support/make.ts";
+import { OLD_CLUSTER } from "#test/unit/discovery/support/old-records.ts";
 import { getTokenDomain } from "#test/unit/discovery/support/token-label.ts";
 
 const YEAR_MS = 365 * 24 * HOUR_MS;
@@ -83,7 +77,7 @@ function createSrvCounter({ discovery }: FrontEnd): (domain: string) => Promise<
     nameServers: [],
     nameServerAddresses: [],
   };
-  const responder = new Responder({ discovery, clientPort: 2379, ...zones });
+  const responder = new Responder({ tokens: discovery.tokens, clientPort: 2379, ...zones });
   return async (domain) => {
     const query = encode({
       type: "query",
@@ -128,7 +122,7 @@ describe("batching for etcd", () => {
   test(
     "accepts only one of two concurrent claims of a domain",
     inSimulatedTime(async ({ discovery }) => {
-      const claim = () => getOutcome(discovery.create({ size: 1, domain: "example.com" }));
+      const claim = () => getOutcome(discovery.create({ size: 1, settings: { domain: "example.com" } }));
       expect(await times(2, claim)).toEqual(["ok", "domain_taken"]);
     }),
   );
@@ -138,8 +132,8 @@ describe("batching for etcd", () => {
     inSimulatedTime(async (a) => {
       const token = await create(a);
       let answered = 0;
-      void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
-      await a.discovery.find(token);
+      void times(1000, (n) => a.discovery.tokens.findByLabel(`random${n}`).then(() => answered++));
+      await a.discovery.tokens.find(token);
       expect(answered).toBeLessThanOrEqual(100);
     }),
   );
@@ -148,8 +142,8 @@ describe("batching for etcd", () => {
     "does not let a flood of DNS lookups delay a long poll for a token that is not cached",
     inSimulatedTime(async (a) => {
       let answered = 0;
-      void times(1000, (n) => a.discovery.findByLabel(`random${n}`).then(() => answered++));
-      await a.discovery.find("discovery/unknown" as Token, "watched");
+      void times(1000, (n) => a.discovery.tokens.findByLabel(`random${n}`).then(() => answered++));
+      await a.discovery.tokens.find("discovery/unknown" as Token, "watched");
       expect(answered).toBeLessThanOrEqual(100);
     }),
   );
@@ -159,23 +153,25 @@ describe("when the etcd store fails,", () => {
   test(
     "complete tokens and DNS answers are served from the cache for a bounded time",
     inSimulatedTime(async (a, b, { time }) => {
-      const { token } = await a.discovery.create({ size: 1, domain: "example.com" });
+      const { token } = await a.discovery.create({ size: 1, settings: { domain: "example.com" } });
       const incomplete = await create(a);
       await Promise.all([join(a, token, 1), join(a, incomplete, 1), time.sleep(100)]);
       await createSrvCounter(b)("example.com");
       const resolve = createSrvCounter(b);
       const reads = () =>
         Promise.all(
-          [b.discovery.find(token), resolve(getTokenDomain(token, "d.test")), resolve("example.com")].map(
-            getOutcome,
-          ),
+          [
+            b.discovery.tokens.find(token),
+            resolve(getTokenDomain(token, "d.test")),
+            resolve("example.com"),
+          ].map(getOutcome),
         );
       b.machine.cutUntil = Infinity;
       await time.sleep(STALE_MS_MAX - 10_000);
       expect(await reads()).toEqual(["ok", "ok", "ok"]);
-      expect(await getOutcome(b.discovery.find(incomplete))).toBe("registry_unreachable");
+      expect(await getOutcome(b.discovery.tokens.find(incomplete))).toBe("registry_unreachable");
       expect(await getOutcome(create(b))).toBe("registry_unreachable");
-      expect(() => b.discovery.checkReady()).toThrow("does not respond");
+      expect(() => b.discovery.tokens.checkReady()).toThrow("does not respond");
       await time.sleep(20_000);
       expect(await reads()).toEqual(Array(3).fill("registry_unreachable"));
       b.machine.cutUntil = 0;
@@ -209,18 +205,18 @@ describe("when the etcd store fails,", () => {
     }),
   );
 
-  test.for([{ domain: "example.com" }, { members: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] }])(
-    "a permanent token with %j is deleted again if its creator never learned its URL",
-    (settings) =>
-      inSimulatedTime(async (a, b, { time }) => {
-        planWrites(a, { failsMs: 3000 });
-        const creation = a.discovery.create({ size: 1, ...settings });
-        expect(await getOutcome(creation)).toBe("registry_uncertain");
-        expect(await listClusters(b.discovery)).toHaveLength(1);
-        planWrites(a, {});
-        await time.sleep(60_000);
-        expect(await listClusters(b.discovery)).toEqual([]);
-      })(),
+  test.for([
+    { settings: { domain: "example.com" } },
+    { members: [{ name: "a", peerUrl: "http://10.0.0.1:2380" }] },
+  ])("a permanent token with %j is deleted again if its creator never learned its URL", (creation) =>
+    inSimulatedTime(async (a, b, { time }) => {
+      planWrites(a, { failsMs: 3000 });
+      expect(await getOutcome(a.discovery.create({ size: 1, ...creation }))).toBe("registry_uncertain");
+      expect(await listClusters(b.discovery)).toHaveLength(1);
+      planWrites(a, {});
+      await time.sleep(60_000);
+      expect(await listClusters(b.discovery)).toEqual([]);
+    })(),
   );
 
   test(
@@ -247,7 +243,7 @@ describe("when the etcd store fails,", () => {
       planWrites(a, { ...full, arrivesMs: "never" });
       expect(await getOutcome(join(a, token, 2))).toBe("registry_full");
       expect(await getOutcome(a.discovery.checkWritable())).toBe("registry_full");
-      expect(() => a.discovery.checkReady()).not.toThrow();
+      expect(() => a.discovery.tokens.checkReady()).not.toThrow();
     }),
   );
 
@@ -275,7 +271,7 @@ describe("when the etcd store fails,", () => {
       await Promise.all([confirm(a, complete), time.sleep(100)]);
       const resolve = createSrvCounter(b);
       const waiting = poll(b, incomplete);
-      const serial = b.discovery.index;
+      const serial = b.discovery.tokens.index;
       expect(await resolve(getTokenDomain(complete, "d.test"))).toBe(1);
       await time.sleep(100);
       // This front end sleeps until the revision has passed the old one, so only the other one notices the restore.
@@ -285,8 +281,8 @@ describe("when the etcd store fails,", () => {
       expect(await waiting).toEqual({ type: "stale" });
       await time.sleep(3000);
       expect(await resolve(getTokenDomain(complete, "d.test"))).toBe(0);
-      expect(b.discovery.index).toBeGreaterThan(serial + 10);
-      expect(a.discovery.index).toBe(b.discovery.index);
+      expect(b.discovery.tokens.index).toBeGreaterThan(serial + 10);
+      expect(a.discovery.tokens.index).toBe(b.discovery.tokens.index);
     }),
   );
 
@@ -298,12 +294,12 @@ describe("when the etcd store fails,", () => {
       const resolve = createSrvCounter(a);
       await Promise.all([join(a, token, 1), time.sleep(100)]);
       expect(await resolve(getTokenDomain(token, "d.test"))).toBe(1);
-      const serial = a.discovery.index;
+      const serial = a.discovery.tokens.index;
       etcd.restore(backup);
       for (let n = 0; n < 20; n++) etcd.write({ type: "put", key: "/other", value: "" });
       await time.sleep(4000);
       expect(await resolve(getTokenDomain(token, "d.test"))).toBe(0);
-      expect(a.discovery.index).toBeGreaterThan(serial);
+      expect(a.discovery.tokens.index).toBeGreaterThan(serial);
     }),
   );
 
@@ -322,13 +318,13 @@ describe("in the etcd store,", () => {
   test(
     "fields written by a newer version survive a change",
     inSimulatedTime(async (a, b, { etcd, time }) => {
-      const token = await create(a);
+      const { token } = await a.discovery.create({ size: 3, settings: { label: "blue" } });
       await Promise.all([join(a, token, 1), time.sleep(100)]);
       const key = LAYOUT.tokenKey(token);
       const stored = () => etcd.range({ key }).pairs[0]?.value ?? "";
       etcd.write({ type: "put", key, value: stored().replaceAll("{", '{"future":1,') });
       await join(b, token, 2);
-      expect(stored().match(/future/g)).toHaveLength(3);
+      expect(stored().match(/future/g)).toHaveLength(4);
     }),
   );
 
@@ -342,19 +338,19 @@ describe("in the etcd store,", () => {
         { type: "put", key: LAYOUT.tokenKey(damaged), value: "{" },
         { type: "delete", key: LAYOUT.tokenKey(deleted) },
       );
-      expect(await getOutcome(join(a, damaged, 1))).toBe("registry_corrupt");
+      expect(await getOutcome(join(a, damaged, 1))).toBe("record_damaged");
       expect(await listClusters(a.discovery)).toMatchObject([{ token: intact }]);
       await time.sleep(200_000);
       expect(await listExpired(a, YEAR_MS)).toEqual([intact]);
       await time.sleep(2000);
-      expect(await a.discovery.stats()).toMatchObject({ clusters: 1 });
+      expect(await a.discovery.tokens.stats()).toMatchObject({ clusters: 1 });
     }),
   );
 
   test(
     "a newer format stops new and running front ends",
     inSimulatedTime(async (a, _b, site) => {
-      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":2}' });
+      site.etcd.write({ type: "put", key: LAYOUT.meta, value: '{"format":3}' });
       expect(await getOutcome(site.start())).toBe("registry_newer");
       await site.time.sleep(2000);
       expect(await getOutcome(create(a))).toBe("registry_newer");
@@ -387,41 +383,25 @@ describe("in housekeeping,", () => {
       await join(b, await create(a), 1);
       await a.discovery.deleteToken(await create(b));
       await time.sleep(3000);
-      expect(await a.discovery.stats()).toMatchObject({ clusters: 1, members: 1 });
-      expect(await b.discovery.stats()).toEqual(await a.discovery.stats());
+      expect(await a.discovery.tokens.stats()).toMatchObject({ clusters: 1, members: 1 });
+      expect(await b.discovery.tokens.stats()).toEqual(await a.discovery.tokens.stats());
     }),
   );
 });
 
 test(
-  "a token of version 0.2 stays unchanged, and makes front ends unavailable until it is deleted",
+  "a token of version 0.2 counts as damaged, and stays unchanged",
   inSimulatedTime(async (_a, _b, site) => {
     const { etcd, time } = site;
-    const cluster = newCluster(3);
-    const { token } = cluster;
-    const key = LAYOUT.tokens.key + token;
-    const store = (state: object) =>
-      etcd.write({ type: "put", key, value: JSON.stringify({ format: 1, index: 2, writes: [], state }) });
-    store(cluster);
+    const value = JSON.stringify({ format: 1, index: 3, writes: [], state: OLD_CLUSTER });
+    etcd.write({ type: "put", key: LAYOUT.tokens.key + TOKEN, value });
     const before = etcd.range(LAYOUT.tokens).pairs;
     const frontEnd = await site.start();
     await time.sleep(5000);
-    expect(() => frontEnd.registry.checkReady()).toThrow(`${hashToken(token)} has a DNS name of quorate 0.2`);
-    expect(await getOutcome(join(frontEnd, token, 1))).toBe("registry_older");
-    expect(frontEnd.logged).toEqual(["cannot use the registry"]);
+    expect(() => frontEnd.registry.checkReady()).not.toThrow();
+    expect(await listClusters(frontEnd.registry)).toEqual([]);
+    // That version did not hash a token's key, so only a scan comes across the record.
+    expect(await getOutcome(join(frontEnd, TOKEN, 1))).toBe("token_unknown");
     expect(etcd.range(LAYOUT.tokens).pairs).toEqual(before);
-
-    store({ token, reason: "deleted", at: 0, forgetAt: YEAR_MS });
-    const restarted = await site.start();
-    await time.sleep(5000);
-    expect(() => restarted.registry.checkReady()).not.toThrow();
-  }),
-);
-
-test(
-  "a new record has the marks without which version 0.5 would change its DNS name and its expiry",
-  inSimulatedTime(async (a, _b, { etcd }) => {
-    const [pair] = etcd.range({ key: LAYOUT.tokenKey(await create(a)) }).pairs;
-    expect(JSON.parse(pair?.value ?? "")).toMatchObject({ format: 1, isHashed: true, hasRightExpiry: true });
   }),
 );

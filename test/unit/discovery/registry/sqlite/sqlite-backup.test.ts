@@ -1,4 +1,5 @@
 /** Backups of the registry, with and without a running service. A backup is complete or absent. */
+
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -10,6 +11,7 @@ import { backUpSqlite } from "#discovery/registry/sqlite/sqlite-backup.ts";
 import { openSqliteRegistry, type SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { newCluster } from "#test/unit/discovery/support/make.ts";
+import { save } from "#test/unit/discovery/support/numbered.ts";
 import { createTemporaryFolder } from "#test/unit/discovery/support/temporary-folder.ts";
 
 interface Fixture {
@@ -24,7 +26,7 @@ async function setUp(): Promise<Fixture> {
   const store = await openSqliteRegistry(registry);
   onTestFinished(() => store.close().catch(() => {}));
   const after = newCluster(3);
-  store.commit([{ token: after.token, before: undefined, after }], after.createdIndex);
+  store.commit([save(after)], after.createdIndex);
   return { registry, target: join(folder, "copy.db"), store };
 }
 

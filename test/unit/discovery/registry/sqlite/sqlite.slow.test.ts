@@ -75,8 +75,8 @@ describe("the registry file", () => {
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
 
-  test("is opened with full sync, WAL mode, an exclusive lock and foreign keys", () => {
-    const db = openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
+  test("is opened with full sync, WAL mode and an exclusive lock", async () => {
+    const db = await openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
     onTestFinished(() => {
       db.close();
     });
@@ -85,7 +85,6 @@ describe("the registry file", () => {
     expect(pragma("synchronous")).toBe(FULL);
     expect(pragma("journal_mode")).toBe("wal");
     expect(pragma("locking_mode")).toBe("exclusive");
-    expect(pragma("foreign_keys")).toBe(1);
     expect(pragma("temp_store")).toBe(2);
   });
 
@@ -117,7 +116,7 @@ describe("the registry file", () => {
 });
 
 describe("opening the registry fails", () => {
-  test.each<[string, string, (path: string) => void]>([
+  test.each<[string, string, (path: string) => unknown]>([
     [
       "a file that is not a database",
       "registry_not_a_database",
@@ -135,9 +134,9 @@ describe("opening the registry fails", () => {
     [
       "a newer version's registry",
       "registry_newer",
-      (path) => {
+      async (path) => {
         const db = new Database(path);
-        migrate(db);
+        await migrate(db, silentLogger);
         db.pragma("user_version = 99");
         db.close();
       },
@@ -145,7 +144,7 @@ describe("opening the registry fails", () => {
     ["a folder", "registry_unwritable", (path) => mkdirSync(path)],
   ])("on %s with %s", async (_what, code, make) => {
     const path = join(createTemporaryFolder(), "registry.db");
-    make(path);
+    await make(path);
     const error = await catchEnvironmentError(openSqliteRegistry(path));
     expect(error.code).toBe(code);
     expect(error.message).toContain(`registry ${path}: `);
@@ -180,7 +179,7 @@ describe("opening the registry fails", () => {
   test("on a newer format, and leaves the file unchanged", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
-    migrate(db);
+    await migrate(db, silentLogger);
     db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
@@ -245,14 +244,16 @@ describe("the SQLite store", () => {
     const path = join(mount, "registry.db");
     const store = await openStore(path);
     let kept = 0;
-    const fill = (): void => {
+    const fill = (length: number): void => {
       for (;;) {
-        const changes = Array.from({ length: 100 }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
-        store.commit(changes, kept + 101);
-        kept += 100;
+        const changes = Array.from({ length }, (_change, at) => save(newNumberedCluster(kept + at + 1)));
+        store.commit(changes, kept + length + 1);
+        kept += length;
       }
     };
-    const full = await catchEnvironmentError(Promise.resolve().then(fill));
+    // A large batch already fails while single tokens still fit.
+    expect(() => fill(100)).toThrow("the disk is full");
+    const full = await catchEnvironmentError(Promise.resolve(1).then(fill));
     expect(full.code).toBe("disk_full");
     expect(full.message).toContain("the disk is full");
     expect(kept).toBeGreaterThan(100);

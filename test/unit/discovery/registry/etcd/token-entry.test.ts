@@ -1,32 +1,30 @@
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
-import { getRecordCluster, parseRecord, type TokenRecord } from "#discovery/registry/etcd/token-record.ts";
+import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
+import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { prefixSpan } from "#etcd-api/client/keyspace.ts";
 import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
 import { newCompleteCluster, TOKEN } from "#test/unit/discovery/support/make.ts";
+import { OLD_CLUSTER, OLD_MEMBER } from "#test/unit/discovery/support/old-records.ts";
 
-const record = {
-  format: 1,
-  isHashed: true,
-  hasRightExpiry: true,
-  index: 5,
-  writes: ["a.1"],
-  state: newCompleteCluster(3),
-};
+const record = { format: 2, index: 5, writes: ["a.1"], state: newCompleteCluster(3) };
 const text = JSON.stringify(record);
 
 test("a record is read only under its own token and in a known format", () => {
-  expect(parseRecord(TOKEN, text)).toEqual(record);
-  expect(parseRecord("discovery/other" as Token, text)).toBeUndefined();
-  expect(parseRecord(TOKEN, JSON.stringify({ ...record, format: 2 }))).toBeUndefined();
+  expect(parseEntry(TOKEN, text)).toEqual(record);
+  expect(parseEntry("discovery/other" as Token, text)).toBeUndefined();
+  expect(parseEntry(TOKEN, JSON.stringify({ ...record, format: 3 }))).toBeUndefined();
 });
 
 test("a record with a damaged signed message is rejected, but one with an unknown report field is read", () => {
   const parse = (more: object) =>
-    parseRecord(TOKEN, JSON.stringify({ ...record, state: { ...record.state, ...more } }));
-  expect(parse({ signed: { registrations: [{ key: "", message: "{}", signature: "" }] } })).toBeUndefined();
+    parseEntry(TOKEN, JSON.stringify({ ...record, state: { ...record.state, ...more } }));
+  expect(parse({ kind: "signed", signed: { registrations: [] } })).toBeDefined();
+  expect(
+    parse({ kind: "signed", signed: { registrations: [{ key: "", message: "{}", signature: "" }] } }),
+  ).toBeUndefined();
   expect(parse({ report: { count: 1 }, wantedSize: 5 })).toBeDefined();
 });
 
@@ -39,9 +37,10 @@ test("a record with a random value in any field is either rejected or safe to us
       isReplaced = true;
       return replacement;
     });
-    const parsed = parseRecord(TOKEN, damaged);
+    const parsed = parseEntry(TOKEN, damaged);
     expect(new Layout("/").listPointers(parsed?.state).join()).not.toContain("NaN");
-    for (const { name, peerUrls } of getRecordCluster(parsed)?.members ?? [])
+    const cluster = getEntryCluster(parsed);
+    for (const { name, peerUrls } of cluster ? requireOpen(cluster).members : [])
       for (const each of [name, ...peerUrls]) expect(each).toBeTypeOf("string");
   });
   fc.assert(property, { numRuns: 1000 });
@@ -54,11 +53,13 @@ test("a token that version 0.5 made permanent without rewriting it survives its 
   const createdAt = time.now;
   const store = (digit: string, registeredAt: number): Token => {
     const token = digit.repeat(32) as Token;
-    const cluster = newCompleteCluster(1);
-    const members = cluster.members.map((member) => ({ ...member, registeredAt }));
-    const state = { ...cluster, token, createdAt, expiresAt: createdAt + 1000, members };
-    const old: TokenRecord = { format: 1, isHashed: true, index: 3, writes: [], state };
-    etcd.txn({ compare: [], success: LAYOUT.buildOperations(token, undefined, old) });
+    const members = [{ ...OLD_MEMBER, registeredAt }];
+    const state = { ...OLD_CLUSTER, token, createdAt, expiresAt: createdAt + 1000, members };
+    const value = JSON.stringify({ format: 1, isHashed: true, index: 3, writes: [], state });
+    etcd.write(
+      { type: "put", key: LAYOUT.tokenKey(token), value },
+      { type: "put", key: LAYOUT.dueKey("expire", state.expiresAt) + token, value: token },
+    );
     return token;
   };
   const listed = store("a", createdAt);
@@ -66,7 +67,7 @@ test("a token that version 0.5 made permanent without rewriting it survives its 
   const { discovery } = await time.run(site.start());
   await time.pass(2000);
   await time.run(discovery.collectExpired());
-  expect(await time.run(discovery.find(listed))).toMatchObject({ cluster: { expiresAt: undefined } });
-  expect(await time.run(discovery.find(registered))).toMatchObject({ type: "gone" });
+  expect(await time.run(discovery.tokens.find(listed))).toMatchObject({ cluster: { expiresAt: undefined } });
+  expect(await time.run(discovery.tokens.find(registered))).toMatchObject({ type: "gone" });
   expect(etcd.range(prefixSpan(`${LAYOUT.prefix}expire/`)).count).toBe(0);
 });

@@ -1,0 +1,115 @@
+/** The rules for a new token. Like those in cluster-rules.ts, they return its record or throw a RefusedError. Pure. */
+import { plural } from "#lib/plural.ts";
+import type { DnsCluster, OpenCluster, Token } from "./cluster.ts";
+import { isCluster, requireOpen, type StoredTokenState } from "./cluster-rules.ts";
+import { createDnsToken } from "./dns-token.ts";
+import { checkDomain } from "./domain-name.ts";
+import { checkLabel, checkSrvName } from "./label.ts";
+import { rejectRequest } from "./rejection.ts";
+import type { CreateRequest } from "./requests.ts";
+import type { Moment, Rules } from "./rule-inputs.ts";
+import type { TokenSettings } from "./settings.ts";
+
+/**
+ * Creates the cluster of a minted token: a DNS token if the request lists members, and otherwise an open one. Uses one
+ * index.
+ * @throws RefusedError like `buildCommonFields` and `createDnsToken`.
+ */
+export function createCluster(
+  rules: Rules,
+  token: Token,
+  request: CreateRequest,
+  moment: Moment,
+): OpenCluster | DnsCluster {
+  const { size, members = [] } = request;
+  if (members.length === 0) return createOpenCluster(rules, token, request, moment);
+  const empty: DnsCluster = { kind: "dns", ...buildCommonFields(rules, token, request, moment), members: [] };
+  return createDnsToken(rules, empty, size, members);
+}
+
+function createOpenCluster(rules: Rules, token: Token, request: CreateRequest, moment: Moment): OpenCluster {
+  return {
+    kind: "open",
+    ...buildFoundingFields(rules, token, request, moment),
+    isCustom: false,
+    removed: [],
+  };
+}
+
+/** Returns the fields that a new open token and a new signed token share. @throws RefusedError like `buildCommonFields`. */
+export function buildFoundingFields(rules: Rules, token: Token, request: CreateRequest, moment: Moment) {
+  const common = buildCommonFields(rules, token, request, moment);
+  const expiresAt = common.settings.domain === undefined ? moment.now + rules.tokenTtlMs : undefined;
+  return { size: request.size, members: [], expiresAt, ...common };
+}
+
+/** @throws RefusedError size_out_of_range, or like `checkSettings`. */
+function buildCommonFields(rules: Rules, token: Token, request: CreateRequest, moment: Moment) {
+  const { size, settings = {}, caller, ownerKeyHash, idempotencyHash, parametersHash } = request;
+  checkSize(rules, size);
+  return {
+    token,
+    createdIndex: moment.nextIndex,
+    createdAt: moment.now,
+    createdBy: caller?.keyName,
+    createdFrom: caller?.from,
+    settings: checkSettings(rules, settings),
+    ownerKeyHash,
+    idempotencyHash,
+    parametersHash,
+  };
+}
+
+/**
+ * Applies the rules that only concern new tokens, and returns the settings as they are stored: DNS names are in lower
+ * case, without a trailing dot. A setting whose schema says everything needs no line here.
+ * @throws RefusedError bad_domain, domain_not_allowed, bad_srv_name, bad_label.
+ */
+function checkSettings({ allowedDomains }: Rules, given: TokenSettings): TokenSettings {
+  const { domain, srvName, label } = given;
+  return {
+    ...given,
+    domain: domain === undefined ? undefined : checkDomain(allowedDomains, domain),
+    srvName: srvName ? checkSrvName(srvName) : undefined,
+    label: checkLabel(label),
+  };
+}
+
+/**
+ * Creates a cluster for a token that the client named (`PUT …/TOKEN/_config/size`). Uses one index.
+ * @param state The token's state, with expiry applied. A live cluster is returned unchanged if it has the same size.
+ * @throws RefusedError size_fixed, or like `buildCommonFields` and `requireOpen`.
+ */
+export function createCustomCluster(
+  rules: Rules,
+  token: Token,
+  request: CreateRequest,
+  state: StoredTokenState,
+  moment: Moment,
+): OpenCluster {
+  if (!isCluster(state)) return { ...createOpenCluster(rules, token, request, moment), isCustom: true };
+  const existing = requireOpen(state);
+  const { size } = request;
+  if (existing.size === size) return existing;
+  return rejectRequest(
+    "size_fixed",
+    `this token was created for ${plural(existing.size, "member")}: its size cannot be changed to ${size}`,
+    { advice: "use another token" },
+  );
+}
+
+/** @throws RefusedError size_out_of_range. */
+export function checkSize({ maxSize }: Rules, size: number): void {
+  if (Number.isInteger(size) && size >= 1 && size <= maxSize) return;
+  rejectRequest(
+    "size_out_of_range",
+    `a cluster cannot have size ${size}: expected a whole number from 1 to ${maxSize}`,
+  );
+}
+
+export function rejectTakenDomain(domain: string): never {
+  return rejectRequest(
+    "domain_taken",
+    `another cluster owns the domain ${domain}: choose another domain, or ask the operator whether that token is still in use: \`quorate token list --domain ${domain}\``,
+  );
+}

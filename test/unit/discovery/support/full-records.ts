@@ -1,0 +1,95 @@
+/** A record of each kind with every field set. A field that is added to the schema must be added here, or this does not compile. */
+import type { MemberId, Token, TokenRecord } from "#discovery/rules/cluster.ts";
+import { TokenKey } from "#discovery-api/signed/token-key.ts";
+import { HOUR_MS, NOW, TOKEN } from "./make.ts";
+import { OTHER_SETTINGS, SAMPLE_SETTINGS } from "./sample-settings.ts";
+import { announcement, descriptor, registration, reportWithHealth } from "./signed-messages.ts";
+
+/** Makes every field required, and every list non-empty, at every depth. */
+type Full<T> = T extends string | number | boolean
+  ? T
+  : T extends readonly (infer Item)[]
+    ? readonly [Full<Item>]
+    : { readonly [Name in keyof T]-?: Full<NonNullable<T[Name]>> };
+
+type FullRecords = { readonly [Each in TokenRecord as Each["kind"]]: Full<Each> };
+
+const SIGNED_TOKEN = "5".repeat(48) as Token;
+
+export const FULL_RECORDS = buildRecords(1);
+/** The same tokens, with another value in every field that can have one. */
+export const OTHER_RECORDS = buildRecords(2);
+
+function buildRecords(n: 1 | 2): FullRecords {
+  const isFirst = n === 1;
+  const time = NOW + n;
+  const name = `m${n}`;
+  const from = `10.0.${n}.1`;
+  const peerUrl = `http://${from}:2380`;
+  const key = new TokenKey();
+
+  const identity = {
+    token: TOKEN,
+    createdBy: `team-${n}`,
+    createdFrom: from,
+    idempotencyHash: `a${n}`.repeat(32),
+  };
+  const common = {
+    ...identity,
+    createdIndex: 2,
+    createdAt: time,
+    settings: isFirst ? SAMPLE_SETTINGS : OTHER_SETTINGS,
+    ownerKeyHash: `b${n}`.repeat(32),
+    parametersHash: `c${n}`.repeat(32),
+    refusals: [
+      { time, name, address: from, reason: `reason ${n}`, advice: `advice ${n}`, code: `code_${n}` },
+    ],
+  } as const;
+  const member = {
+    id: `a${n}` as MemberId,
+    protocol: isFirst ? "v2" : "v3",
+    value: `${name}=${peerUrl}`,
+    name,
+    peerUrls: [peerUrl],
+    createdIndex: 6 + n,
+    registeredAt: time,
+    from,
+    discoveryUrl: `http://host${n}.test/${TOKEN}`,
+    answered: isFirst,
+    connection: `connection-${n}`,
+    isReserved: true,
+  } as const;
+  const founding = { size: n, members: [member], sealedIndex: 6 + n, expiresAt: time + HOUR_MS } as const;
+
+  return {
+    open: {
+      kind: "open",
+      ...common,
+      ...founding,
+      isCustom: !isFirst,
+      removed: [{ id: `b${n}` as MemberId, createdIndex: 2 + n, removedIndex: 4 + n, from }],
+    },
+    dns: { kind: "dns", ...common, members: [{ name, peerUrl, hostLabel: `host${n}` }] },
+    signed: {
+      kind: "signed",
+      ...common,
+      ...founding,
+      token: SIGNED_TOKEN,
+      signed: {
+        descriptor: key.sign(descriptor(time)),
+        registrations: [key.sign(registration(time, n))],
+        report: key.sign(reportWithHealth(time, n)),
+        reportedAt: time,
+        announcements: [key.sign(announcement(time, n))],
+      },
+    },
+    tombstone: {
+      kind: "tombstone",
+      ...identity,
+      reason: isFirst ? "expired" : "deleted",
+      at: time,
+      forgetAt: time + HOUR_MS,
+      isEvicted: true,
+    },
+  };
+}
