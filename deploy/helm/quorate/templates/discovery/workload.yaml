@@ -39,7 +39,8 @@ spec:
             httpGet: { path: /version, port: http }
             periodSeconds: 2
             timeoutSeconds: 10
-            failureThreshold: 150
+            # An hour, because the first start after an upgrade may convert a large registry.
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /version, port: http }
             timeoutSeconds: 10
