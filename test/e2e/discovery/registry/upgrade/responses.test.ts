@@ -1,0 +1,87 @@
+/** Clients cannot tell that the registry was upgraded, or restored from a backup of the previous release. */
+import { copyFileSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { changeTokens } from "./change-tokens.ts";
+import { fillRegistry } from "./fill-registry.ts";
+import { hideCurrentIndex, readHttpAndDns, readRegistry, readSerial } from "./read-registry.ts";
+import { openSite, type Version } from "./site.ts";
+import { STORE_TYPES } from "./stores.ts";
+
+test.concurrent.for(STORE_TYPES)(
+  "%s: every token reads and changes after the upgrade as it does in the previous release",
+  async (type, context) => {
+    const site = await openSite(context);
+    const store = site.createStore[type]("upgraded");
+    const old = await fillRegistry(site, store);
+    const serial = await readSerial(site, old);
+    await old.program.stop();
+    // The previous release restarts on the same data, and shows what would have happened without the upgrade.
+    const reference = await site.serve("previous", await store.clone("reference"));
+
+    const [service, before] = await Promise.all([
+      site.serve("current", store),
+      readRegistry(site, reference),
+    ]);
+    expect(service.program.output).toContain("upgrading the registry");
+    context.expect.soft(await readRegistry(site, service)).toEqual(before);
+    expect(await readSerial(site, service)).toBeGreaterThanOrEqual(serial);
+
+    context.expect.soft(await changeTokens(service)).toEqual(await changeTokens(reference));
+    await Promise.all([service.restart("SIGTERM"), reference.restart("SIGTERM")]);
+    expect(service.program.output).not.toContain("upgrading the registry");
+    expect(await readHttpAndDns(site, service)).toEqual(await readHttpAndDns(site, reference));
+  },
+);
+
+test.concurrent.for(STORE_TYPES)(
+  "%s: a backup by the previous release restores into both stores",
+  async (type, context) => {
+    const site = await openSite(context);
+    const store = site.createStore[type]("original");
+    await fillRegistry(site, store);
+    const backup = join(site.lab.dir, "backup.db");
+    await site.quorate("previous", "registry", "backup", ...store.flags, backup);
+    const bytes = readFileSync(backup);
+
+    for (const targetType of STORE_TYPES) {
+      // A restore changes the indexes, so the model is what the previous release restores from the same file.
+      const restore = async (version: Version) => {
+        const target = site.createStore[targetType](version);
+        await site.quorate(version, "registry", "copy", `--from=${backup}`, ...target.targetFlags);
+        return readHttpAndDns(site, await site.serve(version, target));
+      };
+      expect(await restore("current"), `restored into ${targetType}`).toEqual(await restore("previous"));
+    }
+    expect(readFileSync(backup).equals(bytes), "the backup is unchanged").toBe(true);
+  },
+);
+
+test.concurrent("a backup that the new command takes before the upgrade of SQLite opens in the previous release", async (context) => {
+  const site = await openSite(context);
+  const store = site.createStore.sqlite("original");
+  const old = await fillRegistry(site, store);
+  await site.quorate("current", "registry", "backup", ...store.flags, "running.db");
+  await old.program.stop();
+  await site.quorate("current", "registry", "backup", ...store.flags, "stopped.db");
+  const expected = hideCurrentIndex(await readHttpAndDns(site, await site.serve("previous", store)));
+
+  for (const name of ["running", "stopped"]) {
+    const rolledBack = site.createStore.sqlite(name);
+    copyFileSync(join(site.lab.dir, `${name}.db`), rolledBack.file);
+    const service = await site.serve("previous", rolledBack);
+    const responses = await readHttpAndDns(site, service);
+    expect(hideCurrentIndex(responses), `the backup of the ${name} service`).toEqual(expected);
+  }
+});
+
+test.concurrent("a SQLite registry of quorate 0.5 is rejected and left unchanged", async (context) => {
+  const site = await openSite(context);
+  const store = site.createStore.sqlite("skipped");
+  store.loadFixture(Date.now());
+  const bytes = readFileSync(store.file);
+  const upgrade = await site.beginUpgrade(store);
+  await upgrade.waitForOutput(/format 19.*quorate 0\.6/s);
+  expect((await upgrade.waitForExit()).code).toBeGreaterThan(0);
+  expect(readFileSync(store.file).equals(bytes)).toBe(true);
+});
