@@ -33,14 +33,20 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
   const reason = explainMissingEtcdDiscovery();
   if (reason !== undefined) return { comparisons: [], missing: [`whole bootstraps against ${reason}`] };
   const contenders = await startContenders(run, store);
-  for (const contender of contenders) await measure(run, contender);
-  const rounds = await alternate(contenders, run.rounds, (contender) => measure(run, contender));
+  for (const contender of contenders) await measure(run, contender, CONCURRENCY);
+  const many = await compare(run, contenders, store, CONCURRENCY);
+  // Most services are idle, so their users notice the time of one bootstrap rather than the rate of many.
+  const one = await compare(run, contenders, store, 1);
+  return { comparisons: [many.comparison, one.comparison], tables: [many.table], missing: [] };
+}
 
-  const title = `whole bootstraps, ${CONCURRENCY} at once, --store ${store}`;
+async function compare(run: Run, contenders: readonly Contender[], store: string, concurrency: number) {
+  const rounds = await alternate(contenders, run.rounds, (contender) => measure(run, contender, concurrency));
+  const title = `whole bootstraps, ${concurrency} at once, --store ${store}`;
   const lines = contenders.map(({ name, aim }, at) => ({
     server: name,
     sample: summarizeRounds(rounds[at] ?? []),
-    ...(aim !== undefined && { aim }),
+    ...(aim !== undefined && concurrency > 1 && { aim }),
   }));
   const rows = contenders.map(({ name }, at) => {
     const own = rounds[at] ?? [];
@@ -54,9 +60,8 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
     };
   });
   return {
-    comparisons: [{ title, unit: "/s", better: "more", lines }],
-    tables: [{ title: `${title}: CPU time per bootstrap`, rows }],
-    missing: [],
+    comparison: { title, unit: "/s", better: "more", lines } as const,
+    table: { title: `${title}: CPU time per bootstrap`, rows },
   };
 }
 
@@ -78,10 +83,10 @@ async function startContenders(run: Run, store: keyof typeof AIMS): Promise<read
   ];
 }
 
-async function measure(run: Run, { name, url, pids, etcdPids }: Contender) {
+async function measure(run: Run, { name, url, pids, etcdPids }: Contender, concurrency: number) {
   const serviceBefore = readCpuSeconds(pids);
   const etcdBefore = readCpuSeconds(etcdPids);
-  const load = { urls: [url], concurrency: CONCURRENCY, seconds: run.seconds };
+  const load = { urls: [url], concurrency, seconds: run.seconds };
   const { bootstraps, perSecond, p50, p99, cpuShare } = await runLoad(run, "bootstraps", load);
   const serviceMicros = ((readCpuSeconds(pids) - serviceBefore) / bootstraps) * 1e6;
   const etcdMicros = ((readCpuSeconds(etcdPids) - etcdBefore) / bootstraps) * 1e6;
