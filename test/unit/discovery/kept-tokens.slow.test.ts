@@ -21,7 +21,7 @@ test.for([
     await put(`${path}/a${at}`, `m${at}=http://10.0.0.${at}:2380`, fakeConnection(`10.0.0.${at}`));
   const copies: WeakRef<object>[] = [];
   // A spy would keep its results.
-  const find = discovery.tokens.find.bind(discovery);
+  const find = discovery.tokens.find.bind(discovery.tokens);
   discovery.tokens.find = async (token, freshness) => {
     const found = structuredClone(await find(token, freshness));
     if (found.type === "live") copies.push(new WeakRef(found.cluster));
