@@ -28,7 +28,7 @@ export interface CreateRequest
   readonly caller?: Caller;
   /** The number of voting members. */
   readonly size: number;
-  /** As the client gave them, before `checkSettings`. */
+  /** The settings in the spelling that the client used. `checkSettings` normalises them. */
   readonly settings?: TokenSettings;
   /** All members of a DNS token. Without any, the token is open. */
   readonly members?: readonly ListedMember[];

@@ -1,6 +1,6 @@
 /**
- * The way of every request that changes a token: run its rule on the current record, apply the storage limit, store the
- * outcome, and log it or the refusal. Every result, even a refusal, waits until the state it was based on is durable.
+ * Handles every request that changes a token: it runs the rule on the current record, applies the storage limit, stores the
+ * outcome, and logs it or the refusal. Every result, even a refusal, waits until the state it was based on is durable.
  */
 import { RefusedError } from "#lib/errors.ts";
 import type { ExpiryClock } from "#lib/expiry-clock.ts";

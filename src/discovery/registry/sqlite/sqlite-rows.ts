@@ -22,7 +22,7 @@ import { predictHealth } from "../usage.ts";
 /** A page ends once its records have this many characters, which take a few milliseconds to parse and check. */
 const PAGE_LENGTH_MAX = 256 * 1024;
 
-/** Derives a record's row. Only `record` is ever turned into a token again. */
+/** Derives a record's row. A read only uses the column `record`, and the others serve queries. */
 export function toRow(record: TokenRecord, createdIndex: number) {
   const cluster = getCluster(record);
   const domain = cluster?.settings.domain;

@@ -6,7 +6,7 @@ import { findPath, openSite } from "./site.ts";
 
 /** A v2 write that could not be stored gets status 403, because etcd does not print the reason for a 503. */
 const UNAVAILABLE = /^HTTP\/1.1 (?:503 |403 .*cannot use its registry)/s;
-/** What dig prints if the server rejects a transfer, or closes the connection before its end. */
+/** dig prints this if the server rejects a transfer, or closes the connection before its end. */
 const TRANSFER_FAILED = /Transfer failed|communications error.*(?:end of file|connection reset)/;
 
 test("a forgotten front end of the previous release neither answers from its caches nor writes", async (context) => {

@@ -1,4 +1,4 @@
-/** What a test of an upgrade needs: both versions of quorate, both stores, a clock and the clients. */
+/** Gives an upgrade test both versions of quorate, both stores, a clock and the clients. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "vitest";
