@@ -15,7 +15,7 @@ const CONVENTIONS = "test/unit/conventions/*.test.ts";
 /** The service's tests that depend on the store. They run a second time with the registry in etcd. */
 const BOTH_STORES = [
   "test/unit/cli/commands/serve.*",
-  "test/unit/discovery/{clusters,dns-expiry,incremental-transfer,token-edits,torture}.*",
+  "test/unit/discovery/{clusters,dns-as-code,dns-expiry,incremental-transfer,token-edits,torture}.*",
   "test/unit/discovery/{service,v3}/*.test.ts",
   "test/unit/discovery/access/access.*",
   "test/unit/discovery/http/{cluster-health,custom-keys,idempotency,long-poll,members,new,signed,status,token}.test.ts",

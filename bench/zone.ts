@@ -86,7 +86,7 @@ export async function checkAnswers(port: number, zone: PublishedZone, program: s
 export function formatZoneFile({ origin, services }: PublishedZone): string {
   const records = services.flatMap(({ name, targets }) =>
     targets.flatMap((target) => [
-      `${name}. ${TTL_SECONDS} IN SRV 0 0 ${target.port} ${target.name}.`,
+      `${name}. ${TTL_SECONDS} IN SRV 0 1 ${target.port} ${target.name}.`,
       `${target.name}. ${TTL_SECONDS} IN A ${target.address}`,
     ]),
   );

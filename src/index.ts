@@ -9,7 +9,7 @@ export type {
   TokenDetails,
   TokenSummary,
 } from "#discovery-api/messages/admin-api.ts";
-export type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+export type { ListChange, MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 export {
   type Cluster,
   type ClusterMember,

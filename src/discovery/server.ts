@@ -22,6 +22,7 @@ import type { ServeOptions } from "./config/serve-flags.ts";
 import { chooseHsts, listCaaRecords, listServedZones, warnAboutNameServers } from "./config/zones.ts";
 import { createDnsMetrics, DnsServer } from "./dns/server.ts";
 import { buildZones, type ZoneOptions } from "./dns/zone.ts";
+import { formatZoneFile } from "./dns/zone-file.ts";
 import { buildFirstCommand } from "./first-command.ts";
 import { createApp } from "./http/app.ts";
 import type { ConsoleOptions, HttpServices } from "./http/context.ts";
@@ -86,6 +87,7 @@ export async function startServing(
       ...options,
       registry: store.registry,
       allowedDomains: options.dnsAllowedDomains,
+      zones: zones.map(({ name }) => name),
       reservedNames: new Set(zones.flatMap(({ taken }) => [...taken])),
       logger: logger.child({ caller: "discovery" }),
     });
@@ -235,7 +237,17 @@ async function startHttpAndGrpc(
   metrics.trackSlots(slots);
   const { scheme = "http", host = "127.0.0.1", port = 0 } = listenHttp[0] ?? {};
   const urls = new PublicUrls(options.publicUrl, clients, `${scheme}://${joinHostPort(host, port)}`);
-  const services: ProtocolServices = { ...core, logger, clients, polls, slots, urls, rateLimit, dns };
+  const services: ProtocolServices = {
+    ...core,
+    logger,
+    clients,
+    polls,
+    slots,
+    urls,
+    rateLimit,
+    dns,
+    formatZoneFile,
+  };
   const server = await startHttpServer({
     app: createApp({ ...services, ...forConsole, tls, certificate: core.certificate }),
     redirectApp: options.redirectsHttp

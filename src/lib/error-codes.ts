@@ -27,11 +27,15 @@ export type RejectionCode =
   | "idempotency_key_used"
   /** The custom token already exists with a different size. */
   | "size_fixed"
+  /** The token that the operator wants to restore is live. */
+  | "token_exists"
   // any request for a token
   | "token_unknown"
   | "token_expired"
   /** A client deleted the token. */
   | "token_deleted"
+  /** The request needs all members, but some have not registered. */
+  | "not_complete"
   /** The registry has reached `--storage-limit`. */
   | "storage_full"
   /** A network has reached its limit of tokens, of proxies or of writes. */

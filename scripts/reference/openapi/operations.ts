@@ -77,7 +77,7 @@ export const CAUSES: Readonly<Record<V2RejectionName, string>> = {
   needsHttps: "the request came to port 80 of a public service",
   methodNotAllowed: "unsupported method",
   conflict:
-    "the domain is taken, a report is not newer than the last one, or a message has the wrong challenge",
+    "the domain or token is taken, the token is not complete yet, a report is not newer than the last one, or a message has the wrong challenge",
   deleted: "the token of an idempotency key no longer exists, or a signed token was deleted",
   alreadyExists: "the member or custom token already exists",
   bodyTooLarge: "the body is too large",
@@ -143,15 +143,15 @@ const TOKEN: readonly Operation[] = [
     methods: ["GET"],
     path: "/{token}",
     summary: "Read a token",
-    description: `Lists the token's registrations. To get another response, add one of the parameters \`status\`, \`domain\`, \`signed\` and \`wait\`. The header \`Accept: ${STATUS_TYPE}\` has the same effect as \`status\`, and a browser gets the token's web page.`,
+    description: `Lists the token's registrations. To get another response, add one of the parameters \`status\`, \`domain\`, \`zone\`, \`signed\` and \`wait\`. The header \`Accept: ${STATUS_TYPE}\` has the same effect as \`status\`, and a browser gets the token's web page.`,
     query: toParameterTable(READ_TOKEN_PARAMETERS),
     result: {
       [JSON_TYPE]: { anyOf: [ref("Event"), ref("SignedState")] },
       [STATUS_TYPE]: ref("Status"),
-      [PLAIN]: text("the DNS domain"),
+      [PLAIN]: text("the DNS domain, or the DNS records"),
     },
     resultHeaders: { ...INDEX, ...WARNING, ...LIFETIME, ...CHALLENGE },
-    errors: [...READ_ERRORS, "deleted"],
+    errors: [...READ_ERRORS, "conflict", "deleted"],
   },
   { ...DELETE, id: "deleteToken", path: "/{token}", summary: "Delete a token" },
   { ...KEYS, id: "readSize", methods: ["GET"], path: "/{token}/_config/size", summary: "Read the size" },
@@ -228,7 +228,9 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       },
       headers: {
         [IDEMPOTENCY_HEADER]: {
-          ...text("secret of 32 to 255 characters; repeating the request with it returns the same token"),
+          ...text(
+            "secret of 32 to 255 characters; repeating the request with it returns the same token. A DNS token is derived from the key, so it even returns after the service has lost its data",
+          ),
           pattern: IDEMPOTENCY_KEY.source.replace(/^\^(.*)\$$/, '^"?$1"?$'),
         },
       },
@@ -256,6 +258,19 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       ],
     },
     ...TOKEN,
+    {
+      ...EDIT,
+      id: "setDnsMembers",
+      methods: ["PUT"],
+      path: "/{token}/members",
+      summary: "Replace the members of a DNS token",
+      description:
+        "Takes the parameters of `/new`. A setting that is left out stays as it is, and an empty one returns to its default. `domain` cannot change. One request may remove one member at most, and never creates a token.",
+      query: NEW_TABLE,
+      form: NEW_TABLE,
+      result: json("ListChange"),
+      errors: [...EDIT.errors, "invalidForm", "bodyTooLarge"],
+    },
     {
       ...EDIT,
       id: "setDnsMember",
@@ -316,6 +331,19 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       errors: [...ADMIN_ERRORS, "invalidField"],
     },
     { ...ADMIN, id: "adminShowToken", methods: ["GET"], summary: "Show any token" },
+    {
+      ...ADMIN,
+      id: "adminRestoreToken",
+      methods: ["PUT"],
+      summary: "Put back a lost DNS token",
+      description:
+        "Takes the parameters of `/new`, and creates a DNS token with the given 32 hex digits, so that its cluster gets its DNS names back. It never replaces a live token.",
+      query: NEW_TABLE,
+      form: NEW_TABLE,
+      statuses: [201],
+      resultHeaders: OWNER_KEY,
+      errors: [...ADMIN.errors, ...FORM_ERRORS, "conflict"],
+    },
     {
       ...ADMIN,
       id: "adminExtendToken",

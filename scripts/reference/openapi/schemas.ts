@@ -66,6 +66,8 @@ const BODIES = {
   Status: responses.TOKEN_STATUS,
   Member: responses.STATUS_MEMBER,
   MemberChange: responses.MEMBER_CHANGE,
+  ListChange: responses.LIST_CHANGE,
+  SettingChange: responses.SETTING_CHANGE,
   WaitingMember: responses.WAITING_MEMBER,
   Refusal: responses.STATUS_REFUSAL,
   Announcement: responses.STATUS_ANNOUNCEMENT,

@@ -10,6 +10,7 @@ import { checkFileAbsent, KEY_MODE, writeNewFile } from "#net/pki/key-files.ts";
 import { readPkiFile } from "#net/pki/reloading.ts";
 import { defineCommand, printNote, syncOutput } from "../support/command.ts";
 import {
+  CLIENT_SCHEME_FLAG,
   createServiceClient,
   findReadableService,
   SERVICE_FLAGS,
@@ -28,6 +29,7 @@ const FLAGS = {
       8760 * 3_600_000,
     ),
     ...SETTING_FLAGS,
+    "client-scheme": CLIENT_SCHEME_FLAG,
     member: list("create a permanent DNS token, for --discovery-srv; repeat for every member", {
       placeholder: "NAME=URL",
     }),
@@ -52,7 +54,9 @@ Usage: quorate new [--signed] [--size N] [--server URL] [FLAGS]
 Prints a discovery URL, which you give to each member of a new cluster with --discovery.
 
 With --member, it prints the URL of a DNS token. Keep that URL for editing the list, and give the
-members only the domain, with --discovery-srv.
+members only the domain, with --discovery-srv. If you add --idempotency-key-file, every run prints
+the same URL, even after the service has lost its data. A repeated run never changes the list, so
+follow it with \`quorate token set-members\`.
 
 With --signed, it prints a join URL for \`quorate join\` instead, in the form \`quorate://SECRET@HOST\`.
 A join URL gives full access to the cluster. Save it like a root password, because the service never
@@ -94,6 +98,7 @@ export const newToken = defineCommand({
       members: values.member,
       idempotencyKey,
       ...toTokenSettings(values),
+      clientScheme: values.clientScheme || undefined,
     });
     if (warning !== undefined) printNote(`warning: ${warning}`);
     const key = values.signed ? readJoinUrl(url).key : undefined;

@@ -34,6 +34,13 @@ export const SETTING_FLAGS = {
   ),
 };
 
+/** A signed token has no such setting, because its cluster reports its client URLs. */
+export const CLIENT_SCHEME_FLAG = text(
+  "http or https, for the client SRV records; defaults to the scheme of the peer URLs",
+  "",
+  "SCHEME",
+);
+
 /** Turns the flags into a token's settings, leaving out those that have their empty default. */
 export function toTokenSettings({
   label,

@@ -1,4 +1,5 @@
 /** The parameters and results of `DiscoveryClient`. They are public, so they use none of Node's types. */
+import type { TokenDetails } from "#discovery-api/messages/admin-api.ts";
 
 export interface DiscoveryClientOptions {
   /** A key for creating tokens, an admin key or a token's owner key. It is sent only to the server. */
@@ -31,20 +32,35 @@ export interface WaitOptions extends CallOptions {
   readonly onRetry?: ((reason: string, delayMs: number) => void) | undefined;
 }
 
-export interface NewToken {
-  /** The number of voting members, usually 3 or 5. */
-  readonly size: number;
-  /** Creates a DNS token with these members, each as `NAME=PEER_URL`. Their number must equal `size`. */
-  readonly members?: readonly string[] | undefined;
+/** The settings that a token's creator chooses. */
+export interface TokenOptions {
   /** A label that helps the operator find the token, such as `team-a`. */
   readonly label?: string | undefined;
   /** A domain of your own for the SRV records. The service must allow it with `--dns-allow-domain`. */
   readonly domain?: string | undefined;
   /** The port in the client SRV records; the service's `--dns-client-port` by default. */
   readonly clientPort?: number | undefined;
+  /** `http` or `https`, for the client SRV records; that of the peer URLs by default. A signed token does not take it. */
+  readonly clientScheme?: string | undefined;
   /** The name that members and clients pass as `--discovery-srv-name`. */
   readonly srvName?: string | undefined;
-  /** A secret of 32 to 255 characters, such as a UUID. A call with the same key and settings returns the same open token. */
+}
+
+/** All members of a DNS token. In an edit, an undefined setting stays as it is, and "" or 0 restores its default. */
+export interface MemberList extends TokenOptions {
+  /** Each member as `NAME=PEER_URL`. */
+  readonly members: readonly string[];
+}
+
+export interface NewToken extends TokenOptions {
+  /** The number of voting members, usually 3 or 5. */
+  readonly size: number;
+  /** Creates a DNS token with these members, each as `NAME=PEER_URL`. Their number must equal `size`. */
+  readonly members?: readonly string[] | undefined;
+  /**
+   * A secret of 32 to 255 characters, such as a UUID. A call with the same key and settings returns the same token. A DNS
+   * token even returns if its list has changed, or if the service has lost it.
+   */
   readonly idempotencyKey?: string | undefined;
   /** Creates a signed token, for `quorate join`. The client generates its secret, and never sends it. */
   readonly signed?: boolean | undefined;
@@ -62,6 +78,11 @@ export interface CreatedToken {
   readonly ownerKey: string | undefined;
   /** The service's advice, for example about a size of 1. */
   readonly warning: string | undefined;
+}
+
+export interface RestoredToken extends TokenDetails {
+  /** The token's new owner key, if the service runs with `--require-owner-key`. Pass it on to the owner. */
+  readonly ownerKey: string | undefined;
 }
 
 export interface DiscoveryMember {

@@ -8,13 +8,9 @@ import {
   type TokenDetails,
   type TokenSummary,
 } from "#discovery-api/messages/admin-api.ts";
+import { REPLAYED_HEADER } from "#discovery-api/messages/protocol.ts";
 import {
-  IDEMPOTENCY_HEADER,
-  IDEMPOTENCY_KEY,
-  IDEMPOTENCY_KEY_FORM,
-  REPLAYED_HEADER,
-} from "#discovery-api/messages/protocol.ts";
-import {
+  LIST_CHANGE,
   MEMBER_CHANGE,
   PURGE_RESULT,
   STORAGE_USE,
@@ -22,14 +18,11 @@ import {
   TOKEN_LIST,
   TOKEN_STATUS,
 } from "#discovery-api/messages/response-schemas.ts";
-import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
+import type { ListChange, MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
-import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError, UsageError } from "#lib/errors.ts";
 import { formatDuration } from "#lib/flags/flags.ts";
-import { getSettingName } from "#lib/flags/setting-name.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
-import { parseJsonObject } from "#lib/json-object.ts";
 import { matchesSchema, type Schema } from "#lib/schema.ts";
 import { sortCopy } from "#lib/sort-copy.ts";
 import type { HttpResponse } from "#net/client/http-client.ts";
@@ -42,12 +35,22 @@ import type {
   CreatedToken,
   DiscoveryClientOptions,
   DiscoveryMember,
+  MemberList,
   NewToken,
   PurgeRequest,
   Registration,
+  RestoredToken,
   TokenFilters,
   WaitOptions,
 } from "./client-types.ts";
+import {
+  buildIdempotencyHeader,
+  getServerSettingName,
+  parseAdminResponse,
+  parseEditResponse,
+  parseZoneFile,
+  toTokenQuery,
+} from "./http/api-messages.ts";
 import { excerpt } from "./http/excerpt.ts";
 import {
   createNoStatusError,
@@ -122,10 +125,10 @@ export class DiscoveryClient {
   /** Creates a token. This also works with discovery.etcd.io, which knows only `size`. */
   async create(token: NewToken, { signal }: CallOptions = {}): Promise<CreatedToken> {
     const { url } = this.#service;
-    const { size, members: member, label, domain, clientPort, srvName, idempotencyKey } = token;
+    const { size, idempotencyKey } = token;
     const keyHeader = buildIdempotencyHeader(token);
     if (token.signed) return this.#createSigned(token, signal);
-    const query = { size, member, label, domain, "client-port": clientPort, "srv-name": srvName };
+    const query = { size, ...toTokenQuery(token) };
     const response = await send(
       { ...this.#service, signal },
       { method: "POST", path: "new", query, headers: keyHeader },
@@ -167,6 +170,12 @@ export class DiscoveryClient {
     // Request the status, which throws a more precise error for an unknown token or for another kind of service.
     await fetchTokenStatus(service);
     throw toServiceError(response, undefined, "no_domain");
+  }
+
+  /** Returns a complete token's SRV and address records below `domain`, as the lines of a zone file. */
+  async zoneFile(url: string, domain: string, options: CallOptions = {}): Promise<string> {
+    const service = this.#withoutKey(url, options);
+    return parseZoneFile(await send(service, { method: "GET", query: { zone: domain } }));
   }
 
   /**
@@ -262,13 +271,30 @@ export class DiscoveryClient {
     return this.#editMember(name, member, { method: "DELETE" }, options);
   }
 
+  /** Replaces all members of a DNS token, and the settings that are given, like `setMember`. It removes one member at most. */
+  setMembers(name: string, list: MemberList, options: CallOptions = {}): Promise<ListChange> {
+    const request: ServiceRequest = { method: "PUT", path: "members", query: toTokenQuery(list) };
+    return this.#edit(name, request, LIST_CHANGE, options);
+  }
+
+  /**
+   * Puts back a DNS token that the service has lost, so that its cluster gets its DNS names back. It needs an admin key,
+   * and never replaces a live token.
+   * @param name The token or its URL.
+   */
+  async restore(name: string, list: MemberList, options: CallOptions = {}): Promise<RestoredToken> {
+    const response = await this.#sendToToken(name, { method: "PUT", query: toTokenQuery(list) }, options);
+    const details = parseAdminResponse(this.#server, response, TOKEN_DETAILS);
+    return { ...details, ownerKey: response.headers["x-quorate-owner-key"] };
+  }
+
   /** Returns the networks that use the most storage or were rejected most often. It needs an admin key. */
   async showStorage(limit = 100, { signal }: CallOptions = {}): Promise<StorageUse> {
     const response = await send(
       { ...this.#service, signal },
       { method: "GET", path: "admin/storage", query: { limit }, redirect: "manual" },
     );
-    return this.#parseAdminResponse(response, STORAGE_USE);
+    return parseAdminResponse(this.#server, response, STORAGE_USE);
   }
 
   /** Deletes tokens and tombstones in bulk, and returns their numbers by network. It needs an admin key. */
@@ -288,7 +314,7 @@ export class DiscoveryClient {
           { ...this.#service, signal },
           { method: "POST", path: "admin/storage/purge", query, redirect: "manual" },
         );
-        const step = this.#parseAdminResponse(response, PURGE_RESULT);
+        const step = parseAdminResponse(this.#server, response, PURGE_RESULT);
         addPurgeCounts(counts, step.networks);
         cursor = this.#advance(cursor, step.next);
       } while (cursor !== undefined);
@@ -324,6 +350,13 @@ export class DiscoveryClient {
       throw new UsageError(
         "a signed token cannot list members in advance, because each machine signs its own registration",
         { advice: "leave them out, or create a DNS token, which is not signed" },
+      );
+    if (token.clientScheme !== undefined)
+      throw new UsageError(
+        "a signed token takes no client scheme, because its cluster reports its client URLs",
+        {
+          advice: "leave it out",
+        },
       );
     const key = new TokenKey();
     const url = `${this.#server.replace(/\/+$/, "")}/${key.token}`;
@@ -370,7 +403,7 @@ export class DiscoveryClient {
         { ...this.#service, signal },
         { method: "GET", path: "admin/tokens", query, redirect: "manual" },
       );
-      const page = this.#parseAdminResponse(response, TOKEN_LIST);
+      const page = parseAdminResponse(this.#server, response, TOKEN_LIST);
       cursor = this.#advance(cursor, page.next);
       tokens.push(...page.tokens);
     } while (cursor !== undefined && tokens.length < count);
@@ -378,16 +411,14 @@ export class DiscoveryClient {
   }
 
   async #requestToken(name: string, request: ServiceRequest, options: CallOptions): Promise<TokenDetails> {
+    const response = await this.#sendToToken(name, request, options);
+    const code = response.status === 404 ? "token_unknown" : undefined;
+    return parseAdminResponse(this.#server, response, TOKEN_DETAILS, code);
+  }
+
+  async #sendToToken(name: string, request: ServiceRequest, options: CallOptions): Promise<HttpResponse> {
     const path = `admin/tokens/${encodeURIComponent(await this.#resolve(name, options))}`;
-    const response = await send(
-      { ...this.#service, signal: options.signal },
-      { ...request, path, redirect: "manual" },
-    );
-    return this.#parseAdminResponse(
-      response,
-      TOKEN_DETAILS,
-      response.status === 404 ? "token_unknown" : undefined,
-    );
+    return send({ ...this.#service, signal: options.signal }, { ...request, path, redirect: "manual" });
   }
 
   async #editMember(
@@ -398,29 +429,20 @@ export class DiscoveryClient {
   ): Promise<MemberChange> {
     // In a URL, `members/..` is the token itself, which DELETE would delete.
     if (/^\.*$/.test(member)) throw new UsageError(`${JSON.stringify(member)} is not the name of a member`);
-    const token = await this.#resolve(name, options);
-    const path = `${encodeURIComponent(token)}/members/${encodeURIComponent(member)}`;
+    return this.#edit(
+      name,
+      { ...request, path: `members/${encodeURIComponent(member)}` },
+      MEMBER_CHANGE,
+      options,
+    );
+  }
+
+  /** @param request Its path is relative to the token. */
+  async #edit<T>(name: string, request: ServiceRequest, schema: Schema<T>, options: CallOptions): Promise<T> {
+    const path = `${encodeURIComponent(await this.#resolve(name, options))}/${request.path}`;
     const service = withRateLimitRetry({ ...this.#service, signal: options.signal });
     const response = await send(service, { ...request, path, redirect: "manual" });
-    const result = parseJsonObject(response.body);
-    if (response.status < 300 && matchesSchema(MEMBER_CHANGE, result)) return result;
-    if (response.status === 401 && service.key === undefined)
-      throw new RefusedError(
-        "key_required",
-        "this edit needs the owner key that came with the token, or an admin key",
-        {
-          advice: `pass it with ${getSettingName("--access-key-file", "the option key")}`,
-        },
-      );
-    if (response.status >= 500 || (response.status >= 400 && result === undefined))
-      throw toServiceError(response);
-    throw new RefusedError(
-      "not_a_service",
-      `${this.#server} cannot edit this token (status ${response.status})`,
-      {
-        advice: "check that it is a DNS token, and that the service is newer than quorate 0.5.0",
-      },
-    );
+    return parseEditResponse(this.#server, response, schema, service.key !== undefined);
   }
 
   async #resolve(name: string, options: CallOptions): Promise<string> {
@@ -442,44 +464,9 @@ export class DiscoveryClient {
       advice: "if it expired or was deleted, the service's log says when",
     });
   }
-
-  #parseAdminResponse<T>(response: HttpResponse, schema: Schema<T>, code?: ErrorCode): T {
-    const { status, headers, body } = response;
-    const result = parseJsonObject(body);
-    if (status === 200 && matchesSchema(schema, result)) return result;
-    if (status >= 300 && status < 400)
-      throw new RefusedError(
-        "not_a_service",
-        `${this.#server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
-        {
-          advice: `redirects are not followed with an admin key, so set ${getServerSettingName()} to the service's own URL`,
-        },
-      );
-    if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
-      throw toServiceError(response, undefined, code);
-    throw new RefusedError("not_a_service", `${this.#server} has no admin API (status ${status})`, {
-      advice: `check ${getServerSettingName()} and the service's version`,
-    });
-  }
 }
 
 const KEY_IGNORED = "the service ignored the idempotency key, so each request creates another token";
-
-function buildIdempotencyHeader({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
-  if (key === undefined) return {};
-  if (signed)
-    throw new UsageError(
-      "a signed token takes no idempotency key, because the service cannot repeat its secret",
-      { advice: "save the join URL instead" },
-    );
-  if (!IDEMPOTENCY_KEY.test(key))
-    throw new UsageError(`the idempotency key has ${key.length} characters`, {
-      advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
-    });
-  return { [IDEMPOTENCY_HEADER]: key };
-}
-
-const getServerSettingName = (): string => getSettingName("--server", "the server's URL");
 
 async function fetchTokenStatus(service: TokenService): Promise<TokenStatus> {
   const status = await requestStatus(service);

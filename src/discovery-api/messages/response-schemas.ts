@@ -138,6 +138,20 @@ export const MEMBER_CHANGE = defineObject<status.MemberChange>({
   steps: describe(v.array(TEXT), "the steps that remain for the cluster, because the edit only changes DNS"),
 });
 
+export const SETTING_CHANGE = defineObject<status.SettingChange>({
+  name: describe(TEXT, "the parameter's name, such as `client-scheme`"),
+  from: describeOptional(TEXT, "the old value; absent if it was the default"),
+  to: describeOptional(TEXT, "the new value; absent if it is the default"),
+});
+
+export const LIST_CHANGE = defineObject<status.ListChange>({
+  changed: describe(BOOLEAN, "false if the token already had these members and settings"),
+  members: describe(v.array(MEMBER_CHANGE), "the members that were removed, moved and added, in this order"),
+  settings: describe(v.array(SETTING_CHANGE), "the settings that have changed"),
+  steps: describe(v.array(TEXT), "the steps for the cluster as a whole; each member has its own steps too"),
+  warnings: describe(v.array(TEXT), "risky settings"),
+});
+
 /** These fields are in both the status and the admin API's summary. */
 const COMMON_FIELDS = {
   kind: describeOptional(
@@ -181,6 +195,15 @@ const STATUS_FIELDS = {
     "value for etcd's --discovery-srv. It is absent if the token has no name in the DNS",
   ),
   client_port: describe(INTEGER, "port in the client SRV records. The start commands use it too"),
+  client_scheme: describeOptional(
+    defineChoice(["http", "https"]),
+    "scheme of the client SRV records. It is absent until a member or the parameter `client-scheme` has decided it",
+  ),
+  client_url: describeOptional(
+    TEXT,
+    "URL with the name `client.DOMAIN`, which has the addresses of all members, for programs that cannot use SRV records",
+  ),
+  client_url_problem: describeOptional(TEXT, "why `client.DOMAIN` is not published"),
   permanent: describe(
     BOOLEAN,
     "whether the token has a member list or a domain, and so never expires. Such a token is never evicted either",

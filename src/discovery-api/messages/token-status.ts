@@ -78,6 +78,22 @@ export interface MemberChange {
   readonly steps: readonly string[];
 }
 
+/** A setting that an edit has changed. An absent value stands for the default. */
+export interface SettingChange {
+  readonly name: string;
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+}
+
+/** The response to replacing the list of a DNS token. */
+export interface ListChange {
+  readonly changed: boolean;
+  readonly members: readonly MemberChange[];
+  readonly settings: readonly SettingChange[];
+  readonly steps: readonly string[];
+  readonly warnings: readonly string[];
+}
+
 /** `/openapi.json` describes each field. */
 export interface TokenStatus {
   readonly kind?: "open" | "dns" | "signed" | undefined;
@@ -99,6 +115,9 @@ export interface TokenStatus {
   readonly initial_cluster?: string | undefined;
   readonly domain?: string | undefined;
   readonly client_port: number;
+  readonly client_scheme?: "http" | "https" | undefined;
+  readonly client_url?: string | undefined;
+  readonly client_url_problem?: string | undefined;
   readonly permanent: boolean;
   readonly lifetime: string;
   readonly cluster_id?: string | undefined;

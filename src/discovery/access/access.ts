@@ -247,7 +247,7 @@ export function parseAuthorizationKey(authorization: string | undefined): string
   return pair.slice(pair.indexOf(":") + 1) || pair.slice(0, -1);
 }
 
-function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
+export function isOwnerKey(hash: string | undefined, key: string | undefined): boolean {
   return hash !== undefined && key !== undefined && timingSafeEqual(hashKey(key), Buffer.from(hash, "hex"));
 }
 

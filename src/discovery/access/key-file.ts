@@ -3,8 +3,8 @@ import { hash, timingSafeEqual } from "node:crypto";
 import type { Logger } from "pino";
 import { type AdviceOptions, EnvironmentError } from "#lib/errors.ts";
 import { loadWithReload } from "#net/pki/reloading.ts";
+import { isLabel, LABEL_SYNTAX } from "../rules/check-settings.ts";
 import { isGuessable } from "../rules/guessable-key.ts";
-import { isLabel, LABEL_SYNTAX } from "../rules/label.ts";
 
 /** Every request is compared with every key, so a longer file is rejected. */
 const KEYS_MAX = 1000;

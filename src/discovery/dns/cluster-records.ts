@@ -9,8 +9,8 @@ import ipaddr from "ipaddr.js";
 import { DNS_TOKEN_TTL_SECONDS, EXPIRING_TXT } from "#discovery-api/messages/protocol.ts";
 import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Scheme } from "../rules/cluster.ts";
-import type { PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
-import { HOST_LABELS_MAX, isHostLabel } from "../rules/domain-name.ts";
+import type { ClientName, PublishedCluster, RRset, Srv } from "../rules/dns-records.ts";
+import { CLIENT_LABEL, HOST_LABELS_MAX, isHostLabel } from "../rules/domain-name.ts";
 import { isLocalOnly, parseKnownUrls } from "../rules/peer-url.ts";
 import { buildAddressSets, FORMING_TTL_SECONDS, isName, STABLE_TTL_SECONDS } from "./zone.ts";
 
@@ -32,6 +32,11 @@ const SERVICES = ["_etcd-server", "_etcd-server-ssl", "_etcd-client", "_etcd-cli
 const CONFD_SERVICES = ["_etcd", "_etcdv3"] as const;
 const SUFFIX: Readonly<Record<Scheme, string>> = { http: "", https: "-ssl" };
 
+/** All members get an equal share. The weight is not 0, because HAProxy would then send them nothing. */
+const WEIGHT = 1;
+/** A client that only knows `client.DOMAIN` has no other way to learn of a change, so that name is never cached for long. */
+const CLIENT_NAME_TTL_SECONDS = 30;
+
 /** Splits a peer URL. `new URL` would change the case of the host, and peers compare URLs as text. */
 const PEER_URL = /^(https?):\/\/(?:\[([^\]]+)\]|([^[\]/:?#@]+)):(\d{1,5})\/?$/i;
 
@@ -40,6 +45,16 @@ interface Endpoint {
   readonly port: number;
   readonly host: string;
   readonly isAddress: boolean;
+}
+
+/** A member, and what the records say about it. */
+interface PublishedMember {
+  readonly member: ReportedMember;
+  /** The name of its peer addresses. */
+  readonly hostName: string;
+  readonly servers: readonly Endpoint[];
+  readonly clients: readonly Endpoint[];
+  readonly isHealthy: boolean;
 }
 
 /** Returns the names that exist even before they have records, so that an early query never gets NXDOMAIN. */
@@ -68,8 +83,6 @@ function listSrvNames(origin: string, srvName: string | undefined): (readonly [s
 export function buildClusterRecords(cluster: PublishedCluster, site: Site): readonly RRset[] {
   const ttl = chooseTtl(cluster);
   const { members } = cluster;
-  const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
-  const scheme = [...peers.values()].flat()[0]?.scheme;
   const summary: RRset = {
     name: site.origin,
     type: "TXT",
@@ -85,34 +98,22 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
       ],
     ],
   };
-  if (scheme === undefined) return [summary];
+  const published = listPublishedMembers(cluster, site);
+  if (published.length === 0) return [summary];
 
-  const labels = chooseLabels(members, peers, site);
   const services: Services = new Map(SERVICES.map((service) => [service, new Map()]));
   // Unhealthy members are given to clients only if no healthy member is left, because the report may be outdated.
   const fallback: Services = new Map(SERVICES.map((service) => [service, new Map()]));
-  const unhealthy = new Set(cluster.unhealthyIds);
   const addresses: RRset[] = [];
-  const firstEndpoints = [...peers.values()].flatMap((all) => all.slice(0, 1));
-  const byHost = Map.groupBy(firstEndpoints, ({ host }) => host);
-  const sharedHosts = new Set(
-    [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
-  );
-  const chooseClientPort = (peer: Endpoint): number =>
-    cluster.settings.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort);
-  for (const [member, all] of peers) {
-    const servers = all.filter((peer) => peer.scheme === scheme);
-    const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
-    const clients = isJoining ? [] : listClientEndpoints(member, servers, chooseClientPort);
+  for (const { member, hostName, servers, clients, isHealthy } of published) {
     const own = listAddresses(servers);
     const forClients = listAddresses(clients);
-    const ownName = `${labels.get(member) ?? member.id}.${site.origin}`;
-    const clientName = own.join() === forClients.join() ? ownName : formatClientName(member, site);
-    addSrv(services, "_etcd-server", servers, ownName);
-    addSrv(unhealthy.has(member.id) ? fallback : services, "_etcd-client", clients, clientName);
-    if (isName(ownName)) addresses.push(...buildAddressSets(ownName, ttl, own));
-    if (clientName !== ownName && isName(clientName))
-      addresses.push(...buildAddressSets(clientName, ttl, forClients));
+    const clientHostName = own.join() === forClients.join() ? hostName : formatClientHostName(member, site);
+    addSrv(services, "_etcd-server", servers, hostName);
+    addSrv(isHealthy ? services : fallback, "_etcd-client", clients, clientHostName);
+    if (isName(hostName)) addresses.push(...buildAddressSets(hostName, ttl, own));
+    if (clientHostName !== hostName && isName(clientHostName))
+      addresses.push(...buildAddressSets(clientHostName, ttl, forClients));
   }
   const srv = listSrvNames(site.origin, cluster.settings.srvName).flatMap(([name, sources]): RRset[] => {
     const set = [services, fallback]
@@ -120,7 +121,74 @@ export function buildClusterRecords(cluster: PublishedCluster, site: Site): read
       .find((each) => each?.size !== 0);
     return set !== undefined && isName(name) ? [{ name, type: "SRV", ttl, data: [...set.values()] }] : [];
   });
+  const shared = chooseClientName(published, site);
+  if (shared.problem === undefined)
+    addresses.push(
+      ...buildAddressSets(shared.name, Math.min(ttl, CLIENT_NAME_TTL_SECONDS), shared.addresses),
+    );
   return [summary, ...srv, ...addresses];
+}
+
+/** Returns what `client.DOMAIN` stands for at a site, or why it is not published. */
+export function findClientName(cluster: PublishedCluster, site: Site): ClientName {
+  return chooseClientName(listPublishedMembers(cluster, site), site);
+}
+
+/** Returns no member if none has a peer URL that DNS can express. */
+function listPublishedMembers(cluster: PublishedCluster, site: Site): readonly PublishedMember[] {
+  const { members, settings } = cluster;
+  const peers = new Map(members.map((member) => [member, parseEndpoints(member.peerUrls)]));
+  const firstEndpoints = [...peers.values()].flatMap((all) => all.slice(0, 1));
+  const scheme = firstEndpoints[0]?.scheme;
+  if (scheme === undefined) return [];
+
+  const labels = chooseLabels(members, peers, site);
+  const unhealthy = new Set(cluster.unhealthyIds);
+  const byHost = Map.groupBy(firstEndpoints, ({ host }) => host);
+  const sharedHosts = new Set(
+    [...byHost].filter(([, sharing]) => usePortBelow(sharing)).map(([host]) => host),
+  );
+  const toClientEndpoint = (peer: Endpoint): Endpoint => ({
+    ...peer,
+    scheme: settings.clientScheme ?? peer.scheme,
+    port: settings.clientPort ?? (sharedHosts.has(peer.host) ? peer.port - 1 : site.clientPort),
+  });
+  return Array.from(peers, ([member, all]) => {
+    const servers = all.filter((peer) => peer.scheme === scheme);
+    const isJoining = cluster.hasReported && (member.isLearner || member.name === "");
+    return {
+      member,
+      hostName: `${labels.get(member) ?? member.id}.${site.origin}`,
+      servers,
+      clients: isJoining ? [] : listClientEndpoints(member, servers.map(toClientEndpoint)),
+      isHealthy: !unhealthy.has(member.id),
+    };
+  });
+}
+
+/**
+ * Collects the addresses behind the client records under one name. A program adds one scheme and one port to that name, so
+ * all members must share them. The name is below the domain, because addresses at the domain itself would let a nested
+ * domain capture a member's name.
+ */
+function chooseClientName(members: readonly PublishedMember[], { origin, taken }: Site): ClientName {
+  const name = `${CLIENT_LABEL}.${origin}`;
+  const endpoints = members.flatMap(({ clients }) => clients);
+  const [first] = endpoints;
+  if (first === undefined) return { problem: "no member is published yet" };
+  if (!isName(name) || taken.has(name))
+    return { problem: `${name} is too long, or belongs to a name server or zone` };
+  if (members.some(({ hostName }) => hostName.toLowerCase() === name))
+    return { problem: `${name} is the host name of a member` };
+  const named = endpoints.find(({ isAddress }) => !isAddress);
+  if (named !== undefined)
+    return { problem: `a member has the host name ${named.host} instead of an IP address` };
+  const { scheme, port } = first;
+  if (endpoints.some((each) => each.scheme !== scheme || each.port !== port))
+    return { problem: "the members do not all have the same client port and scheme" };
+  const healthy = members.flatMap(({ clients, isHealthy }) => (isHealthy ? clients : []));
+  const addresses = listAddresses(healthy.length > 0 ? healthy : endpoints);
+  return { name, addresses, url: `${scheme}://${name}:${port}` };
 }
 
 function chooseTtl({ kind, isSealed }: PublishedCluster): number {
@@ -140,27 +208,24 @@ function addSrv(services: Services, service: string, peers: readonly Endpoint[],
     const set = services.get(service + SUFFIX[scheme]);
     const target = isAddress ? addressName : host;
     const key = `${target.toLowerCase()}:${port}`;
-    if (isName(target) && set?.has(key) === false) set.set(key, { priority: 0, weight: 0, port, target });
+    if (isName(target) && set?.has(key) === false)
+      set.set(key, { priority: 0, weight: WEIGHT, port, target });
   }
 }
 
 /**
  * Returns the endpoints at which a member serves clients. If it has no client URL that other machines can use, the
  * hosts of its peer URLs are used instead.
+ * @param assumed The endpoints that follow from its peer URLs and the token's settings.
  */
-function listClientEndpoints(
-  member: ReportedMember,
-  servers: readonly Endpoint[],
-  chooseClientPort: (peer: Endpoint) => number,
-): readonly Endpoint[] {
+function listClientEndpoints(member: ReportedMember, assumed: readonly Endpoint[]): readonly Endpoint[] {
   const urls = parseKnownUrls(member.clientUrls);
   const reachable = parseEndpoints(urls.filter((url) => !isLocalOnly(url)).map(({ text }) => text));
   if (reachable.length > 0) return reachable;
-  return servers.map((peer) => ({
-    ...peer,
-    scheme: urls[0]?.scheme ?? peer.scheme,
-    port: urls[0]?.port ?? chooseClientPort(peer),
-  }));
+  const [local] = urls;
+  return local === undefined
+    ? assumed
+    : assumed.map((each) => ({ ...each, scheme: local.scheme, port: local.port }));
 }
 
 /**
@@ -173,7 +238,7 @@ function usePortBelow(peers: readonly Endpoint[]): boolean {
 }
 
 /** The name for a member's client addresses, if they differ from its peer addresses. */
-function formatClientName({ id }: ReportedMember, { origin }: Site): string {
+function formatClientHostName({ id }: ReportedMember, { origin }: Site): string {
   return `${id}-client.${origin}`;
 }
 
@@ -194,7 +259,7 @@ function chooseLabels(
   if (site.labels === "id") return labels;
   const used = new Set([
     ...site.taken,
-    ...members.flatMap((member) => [`${member.id}.${site.origin}`, formatClientName(member, site)]),
+    ...members.flatMap((member) => [`${member.id}.${site.origin}`, formatClientHostName(member, site)]),
   ]);
   const clients = members.map((member) => parseEndpoints(member.clientUrls));
   for (const peer of [...peers.values(), ...clients].flat())

@@ -6,11 +6,16 @@ import type { Lane } from "#lib/limits/scheduler.ts";
 import type { ClusterChange } from "../registry/change-listeners.ts";
 import { getExpiry, type TokenCluster } from "../rules/cluster.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
-import { type PublishedCluster, type RRset, toPublishedCluster } from "../rules/dns-records.ts";
+import {
+  type ClientName,
+  type PublishedCluster,
+  type RRset,
+  toPublishedCluster,
+} from "../rules/dns-records.ts";
 import { isWithin, normalizeDnsName } from "../rules/domain-name.ts";
 import type { LiveTokens } from "../service/live-tokens.ts";
 import { DnsCache, UNCHANGING, type Version } from "./cache.ts";
-import { buildClusterRecords, listClusterNames, type Site } from "./cluster-records.ts";
+import { buildClusterRecords, findClientName, listClusterNames, type Site } from "./cluster-records.ts";
 import { findFirstExpiry, type LookupOutcome, lookup, type ZonePart } from "./lookup.ts";
 import { MessageWriter, type Section } from "./message.ts";
 import { FLAG, MESSAGE_BYTES_MAX, OPCODE, OPT_BYTES, RCODE, type Rcode, TYPE } from "./protocol.ts";
@@ -162,6 +167,16 @@ export class Responder {
     if (domain !== undefined && findZone(this.zones, domain)?.holdsDomains === true) return domain;
     const zone = this.findZoneByName(normalizeDnsName(this.#options.zones[0] ?? "") ?? "");
     return zone && getOrigin(cluster, zone);
+  }
+
+  /** Returns `client.DOMAIN` for the domain that `getDomain` gives. */
+  getClientName(cluster: TokenCluster): ClientName | undefined {
+    const origin = this.getDomain(cluster) ?? "";
+    const zone = findZone(this.zones, origin);
+    if (zone === undefined) return undefined;
+    const labels = origin === cluster.settings.domain ? "name" : "id";
+    const site: Site = { origin, labels, taken: zone.taken, clientPort: this.#options.clientPort };
+    return findClientName(toPublishedCluster(cluster), site);
   }
 
   get stats(): ResponderStats {

@@ -29,7 +29,7 @@ import { divideConnectionLimit } from "#net/server/connection-limit.ts";
 import { describePortInUse } from "#net/server/port-in-use.ts";
 import { isOutage } from "../registry/store.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import type { ClientName, RRset } from "../rules/dns-records.ts";
 import { isWithin } from "../rules/domain-name.ts";
 import { isLoopbackAddress } from "../rules/peer-url.ts";
 import { encodeNotify, Notifier, type NotifyOptions } from "./notify.ts";
@@ -131,6 +131,10 @@ export class DnsServer {
       tcpConnections: this.#bound.reduce((sum, { tcp }) => sum + tcp.connections, 0),
       cache: this.#responder.stats,
     };
+  }
+
+  getClientName(cluster: TokenCluster): ClientName | undefined {
+    return this.#responder.getClientName(cluster);
   }
 
   listRecords(cluster: TokenCluster): readonly RRset[] {

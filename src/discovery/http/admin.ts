@@ -13,8 +13,17 @@ import { loadLate } from "#lib/load-late.ts";
 import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import type { App, HttpContext, HttpEnv, HttpHandler, HttpMiddleware, HttpServices } from "./context.ts";
+import {
+  type App,
+  type HttpContext,
+  type HttpEnv,
+  type HttpHandler,
+  type HttpMiddleware,
+  type HttpServices,
+  OWNER_KEY_HEADER,
+} from "./context.ts";
 import { allowOnly } from "./middleware.ts";
+import { readCreateRequest } from "./new.ts";
 import {
   defineFromFlags,
   getAllParameters,
@@ -55,9 +64,10 @@ export function adminRoutes(services: HttpServices): App {
     .get("/tokens", requireKey, (c) => listTokens(services, c))
     .all(allowOnly("GET, HEAD"))
     .get("/tokens/:token{.+}", requireKey, (c) => showToken(services, c))
+    .put(requireKey, (c) => restoreToken(services, c))
     .patch(requireKey, (c) => extendToken(services, c))
     .delete(requireKey, (c) => deleteToken(services, c))
-    .all(allowOnly("GET, PATCH, DELETE, HEAD"))
+    .all(allowOnly("GET, PUT, PATCH, DELETE, HEAD"))
     .get("/storage", requireKey, (c) => showStorage(services, c))
     .all(allowOnly("GET, HEAD"))
     .post("/storage/purge", requireKey, (c) => purgeTokens(services, c))
@@ -81,7 +91,22 @@ async function listTokens({ discovery }: HttpServices, c: HttpContext): Promise<
 
 async function showToken(services: HttpServices, c: HttpContext): Promise<Response> {
   const { cluster } = requireLive(await c.get("findToken")(getToken(c)));
-  return respondWithDetails(services, c, cluster);
+  return respond(buildDetails(services, c, cluster));
+}
+
+/** The token gets a new owner key, because the old one was lost with it. */
+async function restoreToken(services: HttpServices, c: HttpContext): Promise<Response> {
+  const token = getToken(c);
+  if (!/^[0-9a-f]{32}$/.test(token))
+    throw new ParameterError(
+      "token",
+      "only a DNS token can be restored",
+      "expected the 32 hex digits at the end of its URL",
+    );
+  const owner = services.access.generateOwnerKey();
+  const request = { ...readCreateRequest(c), caller: c.get("caller"), ownerKeyHash: owner?.hash };
+  const cluster = await services.discovery.restore(token, request);
+  return respond(buildDetails(services, c, cluster), 201, owner && { [OWNER_KEY_HEADER]: owner.key });
 }
 
 async function extendToken(services: HttpServices, c: HttpContext): Promise<Response> {
@@ -90,12 +115,12 @@ async function extendToken(services: HttpServices, c: HttpContext): Promise<Resp
     throw new ParameterError("extend", "the request changes nothing", "send extend=DURATION");
   const { extend } = parseParameters(EXTEND_PARAMETERS, given);
   const cluster = await services.discovery.extend(getToken(c), extend, c.get("caller"));
-  return respondWithDetails(services, c, cluster);
+  return respond(buildDetails(services, c, cluster));
 }
 
 async function deleteToken(services: HttpServices, c: HttpContext): Promise<Response> {
   const { cluster } = await services.discovery.deleteToken(getToken(c), c.get("caller"));
-  return respondWithDetails(services, c, cluster);
+  return respond(buildDetails(services, c, cluster));
 }
 
 function showStorage({ discovery }: HttpServices, c: HttpContext): Response {
@@ -140,12 +165,17 @@ function decodeCursor(given: string): string | undefined {
   return given === "" ? undefined : Buffer.from(given, "base64url").toString();
 }
 
-function respondWithDetails(services: HttpServices, c: HttpContext, cluster: TokenCluster): Response {
+function buildDetails(services: HttpServices, c: HttpContext, cluster: TokenCluster): TokenDetails {
   const url = getDiscoveryUrl(cluster, services.urls.getBaseUrl(c));
   const summary = summarizeToken(cluster, services.discovery.systemNow());
-  return respond({ ...summary, url, ...buildTokenStatus(services, cluster) });
+  return { ...summary, url, ...buildTokenStatus(services, cluster) };
 }
 
-function respond(result: TokenList | TokenDetails | StorageUse | PurgeResult): Response {
-  return new Response(`${JSON.stringify(result)}\n`, { headers: { "Content-Type": JSON_TYPE, ...NO_STORE } });
+function respond(
+  result: TokenList | TokenDetails | StorageUse | PurgeResult,
+  status = 200,
+  extra?: Readonly<Record<string, string>>,
+): Response {
+  const headers = { "Content-Type": JSON_TYPE, ...NO_STORE, ...extra };
+  return new Response(`${JSON.stringify(result)}\n`, { status, headers });
 }

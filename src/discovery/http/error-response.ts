@@ -2,6 +2,7 @@
 import type { ErrorHandler } from "hono";
 import { RefusedError } from "#lib/errors.ts";
 import { describeForClient } from "../registry/store.ts";
+import { isMintedToken } from "../rules/domain-name.ts";
 import { formatNewTokenCommand, RetryLaterError, TokenGoneError } from "../rules/rejection.ts";
 import { isSignedToken } from "../rules/signed/signed-only.ts";
 import { logFailure } from "../service/log-failure.ts";
@@ -56,9 +57,13 @@ async function readTokenIndex(c: HttpContext): Promise<number | undefined> {
   return found?.index;
 }
 
-/** etcd never requests `/TOKEN/members/NAME`. */
 function isEtcdPath(path: string): boolean {
-  return isTokenPath(path) && !/^\/\w+\/members\/[^/]+$/.test(path);
+  return isTokenPath(path) && !isEditPath(path);
+}
+
+/** Only the owner of a DNS token requests `/TOKEN/members` and `/TOKEN/members/NAME`. */
+function isEditPath(path: string): boolean {
+  return /^\/\w+\/members(?:\/[^/]+)?$/.test(path);
 }
 
 /** Converts any error to a V2Rejection, and logs it if the service is at fault. */
@@ -77,11 +82,21 @@ export function toV2Rejection(services: HttpServices, c: HttpContext, error: unk
 function adviseOnMissingToken({ urls }: HttpServices, c: HttpContext, error: TokenGoneError): string {
   const baseUrl = urls.getBaseUrl(c);
   const token: string = c.get("token") ?? "";
+  if (isEditPath(c.req.path) && isMintedToken(token))
+    return `${error.message}; ${adviseOnLostDnsToken(error)}`;
   const isCustom = token !== "" && c.req.path.startsWith(KEYS_ROOT);
   if (!isCustom || error.code !== "token_unknown")
     return error.formatWithAdvice(baseUrl, isSignedToken(token));
   const path = KEYS_ROOT + token.split("/").map(encodeURIComponent).join("/");
   return `this custom token does not exist or has expired; create it: curl -X PUT ${baseUrl}${path}/_config/size -d value=3`;
+}
+
+/** A new token would have other names, which do not help a running cluster. */
+function adviseOnLostDnsToken({ code }: TokenGoneError): string {
+  const restore = "ask the operator to run `quorate token restore`";
+  return code === "token_unknown"
+    ? `if the service has lost a DNS token, repeat the request to /new with its Idempotency-Key, or ${restore}`
+    : `if a cluster still needs the names of a DNS token, ${restore}`;
 }
 
 function getErrorHeaders(error: RefusedError): Readonly<Record<string, string>> {

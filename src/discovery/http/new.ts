@@ -7,12 +7,12 @@ import { Hono } from "hono";
 import * as v from "valibot";
 import { IDEMPOTENCY_HEADER, LIFETIME_HEADER, REPLAYED_HEADER } from "#discovery-api/messages/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
-import { SEND_KEY } from "../access/access.ts";
+import { isOwnerKey, SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import { deriveIdempotency } from "../rules/idempotency.ts";
+import { deriveIdempotency, listReplayWarnings } from "../rules/idempotency.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
-import type { Caller, CreateRequest, ListedMember } from "../rules/requests.ts";
+import type { Caller, CreateRequest, ListEdit, ListedMember } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { BrowserPages } from "./browser/pages.ts";
 import {
@@ -29,7 +29,9 @@ import { allowOnly } from "./middleware.ts";
 import {
   getAllParameters,
   getFormParameters,
+  ParameterError,
   parseParameters,
+  quote,
   SETTING_PARAMETERS,
   toSettings,
 } from "./parameters.ts";
@@ -53,8 +55,7 @@ export const NEW_PARAMETERS = v.object({
   member: v.pipe(
     v.array(v.string()),
     v.description("each member of a DNS token, as `NAME=PEER_URL`; such a token is permanent"),
-    // The browser's form sends all members in one field, one per line, even if the field is empty.
-    v.transform((fields) => fields.flatMap((field) => field.split(/\r?\n/)).filter((line) => line !== "")),
+    v.transform((fields) => fields.flatMap(splitLines)),
     v.array(
       v.pipe(
         v.string(),
@@ -65,16 +66,18 @@ export const NEW_PARAMETERS = v.object({
   ),
 });
 
+const PARAMETERS_BY_STEM = new Map(Object.keys(NEW_PARAMETERS.entries).map((name) => [toStem(name), name]));
+
 export function newRoutes(services: HttpServices, pages: BrowserPages): App {
   return new Hono<HttpEnv>()
     .on(["GET", "PUT", "POST"], "/", async (c, next) => {
       // hono passes HEAD to this route too, but a link checker must not create tokens.
       if (c.req.method === "HEAD") return next();
       if (wantsPage(c)) return createFromForm(services, c, pages);
-      const { cluster, ownerKey, isReplay } = await createToken(services, c);
+      const { cluster, ownerKey, isReplay, warnings = [] } = await createToken(services, c);
       return plainText(`${services.urls.getBaseUrl(c)}/${cluster.token}`, {
         [LIFETIME_HEADER]: describeLifetime(cluster),
-        ...buildWarningHeader(listTokenWarnings(cluster)),
+        ...buildWarningHeader([...warnings, ...listTokenWarnings(services.discovery.rules, cluster)]),
         ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
         ...(isReplay !== undefined && { [REPLAYED_HEADER]: String(isReplay) }),
       });
@@ -107,6 +110,7 @@ interface CreatedToken {
   readonly ownerKey: string | undefined;
   /** Undefined unless the request has an idempotency key. */
   readonly isReplay?: boolean;
+  readonly warnings?: readonly string[];
 }
 
 async function createToken(services: HttpServices, c: HttpContext): Promise<CreatedToken> {
@@ -119,10 +123,17 @@ async function createToken(services: HttpServices, c: HttpContext): Promise<Crea
   const owner = access.generateOwnerKey(idempotency?.ownerKey);
   const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
   if (idempotency === undefined) return { cluster: await discovery.create(wanted), ownerKey: owner?.key };
-  const { cluster, created } = await discovery.createOnce({ ...wanted, ...idempotency.hashes });
-  // Return an owner key only if the stored token has one, because `--require-owner-key` may have changed since the
-  // first request.
-  return { cluster, ownerKey: cluster.ownerKeyHash && idempotency.ownerKey, isReplay: !created };
+  const { cluster, created } = await discovery.createOnce(
+    { ...wanted, ...idempotency.hashes },
+    idempotency.token,
+  );
+  const warnings = created ? [] : listReplayWarnings(discovery.rules, cluster, request, idempotency.token);
+  // The stored token may have no owner key, because `--require-owner-key` has changed since the first request. It has
+  // another one if the operator has restored it.
+  const hasOwnerKey = isOwnerKey(cluster.ownerKeyHash, idempotency.ownerKey);
+  if (!hasOwnerKey && cluster.ownerKeyHash !== undefined)
+    warnings.push("the operator has restored this token, and has its new owner key");
+  return { cluster, ownerKey: hasOwnerKey ? idempotency.ownerKey : undefined, isReplay: !created, warnings };
 }
 
 /**
@@ -138,17 +149,52 @@ function admitCreator({ access, rateLimit }: HttpServices, c: HttpContext): Call
   return access.authenticateCreator({ from, key: typed || key }, advice);
 }
 
-function readCreateRequest(c: HttpContext): CreateRequest {
+/** Reads the parameters of `/new`. The requests that replace or restore a list take the same ones. */
+export function readCreateRequest(c: HttpContext): ListEdit {
   const parameters = getAllParameters(c);
+  checkSpelling(parameters);
+  // The browser's form sends its optional fields even if they are empty. From a script, an empty member or domain is
+  // an unset variable.
+  const isForm = wantsPage(c);
+  if (isForm) parameters.delete("member", "");
   const given = parseParameters(NEW_PARAMETERS, parameters);
-  const settings = toSettings(given);
-  // The browser's form sends its optional field even if it is empty. From a script, an empty domain is a mistake.
-  const hasEmptyDomain = parameters.get("domain") === "" && !wantsPage(c);
+  const settings = toSettings(given, parameters);
+  const hasEmptyDomain = parameters.get("domain") === "" && !isForm;
   return {
     size: given.size ?? (given.member.length || DEFAULT_SIZE),
     settings: hasEmptyDomain ? { ...settings, domain: "" } : settings,
     members: given.member,
   };
+}
+
+/**
+ * Rejects our own parameters in another spelling, such as `members`, `member[0]` or `client_port`. If those were ignored,
+ * a script would get a token that only fails later. Other names may be meant for a proxy, so they are ignored.
+ */
+function checkSpelling(parameters: URLSearchParams): void {
+  for (const name of parameters.keys()) {
+    const stem = toStem(name);
+    if (stem === toStem(IDEMPOTENCY_HEADER))
+      throw new ParameterError(
+        name,
+        `${quote(name)} is not a parameter`,
+        `send the key in the header ${IDEMPOTENCY_HEADER}`,
+      );
+    const meant = PARAMETERS_BY_STEM.get(stem);
+    if (meant === undefined || meant === name) continue;
+    const advice =
+      meant === "member" ? "send member=NAME=URL once for each member" : `did you mean ${meant}?`;
+    throw new ParameterError(name, `unknown parameter ${quote(name)}`, advice);
+  }
+}
+
+/** Returns the letters of a name in lower case, without an index and a plural's `s`. */
+function toStem(name: string): string {
+  const [head = ""] = name.split(/[[.]/, 1);
+  return head
+    .toLowerCase()
+    .replaceAll(/[^a-z]/g, "")
+    .replace(/s$/, "");
 }
 
 /**
@@ -173,6 +219,12 @@ function checkNotFromOtherSite(
 /** discovery.etcd.io treats an empty value as the default, and scripts rely on that. */
 function toOptionalNumber(text: string): number | undefined {
   return text === "" ? undefined : Number(text);
+}
+
+/** The browser's form sends all members in one field, one per line. A field without any member stays, and is rejected. */
+function splitLines(field: string): string[] {
+  const lines = field.split(/\r?\n/).filter((line) => line !== "");
+  return lines.length > 0 ? lines : [field];
 }
 
 function toListedMember(text: string): ListedMember {

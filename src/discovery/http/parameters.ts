@@ -9,7 +9,7 @@ import type { Flag, FlagTable } from "#lib/flags/flags.ts";
 import { parseGoBool } from "#lib/go/bool.ts";
 import { truncate } from "#lib/truncate.ts";
 import { FIELDS_MAX, FIELDS_WITH_BAD_ESCAPE_MAX, parseForm } from "#net/web/parse-form.ts";
-import { TOKEN_SETTINGS, type TokenSettings } from "../rules/settings.ts";
+import { TOKEN_SETTINGS, type TokenSettings, toParameterName } from "../rules/settings.ts";
 import { getBodyText } from "./admit.ts";
 import type { HttpContext } from "./context.ts";
 import { decodePath } from "./paths.ts";
@@ -229,7 +229,7 @@ function toFlagSchema({ type, help, choices, fallback, parse }: Flag<unknown>): 
 export const NAMED_SETTINGS = Object.entries(TOKEN_SETTINGS.entries).map(([field, schema]) => ({
   field,
   schema,
-  parameter: field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
+  parameter: toParameterName(field),
 }));
 
 /** A parameter for each of `TOKEN_SETTINGS`. Pass the parsed values to `toSettings`. */
@@ -240,8 +240,10 @@ export const SETTING_PARAMETERS = Object.fromEntries(
   }),
 );
 
-export function toSettings(given: Readonly<Record<string, unknown>>): TokenSettings {
-  return Object.fromEntries(NAMED_SETTINGS.map(({ field, parameter }) => [field, given[parameter]]));
+/** The result only has the settings that the request names. An empty one is present, with the value undefined. */
+export function toSettings(parsed: Readonly<Record<string, unknown>>, given: URLSearchParams): TokenSettings {
+  const named = NAMED_SETTINGS.filter(({ parameter }) => given.has(parameter));
+  return Object.fromEntries(named.map(({ field, parameter }) => [field, parsed[parameter]]));
 }
 
 /** An empty text means the default. Text of the wrong form stays as it is, so that the schema says what it expects. */

@@ -26,11 +26,13 @@ import {
   isUnconfirmed,
   listProxies,
   listRegisteredVoters,
+  type Scheme,
   type SignedCluster,
   type TokenCluster,
 } from "../rules/cluster.ts";
 import { getPublishedUrl } from "../rules/dns-token.ts";
 import { describeLifetime } from "../rules/lifetime.ts";
+import { parseKnownUrls } from "../rules/peer-url.ts";
 import { formatRefusal } from "../rules/refused-registrations.ts";
 import {
   assessTokenHealth,
@@ -69,6 +71,7 @@ export function buildTokenStatus(
     cluster.kind === "dns" || isSealed(cluster) ? [] : listRegisteredVoters(cluster).filter(hasRegistered);
   const domain = dns?.getDomain(cluster) ?? cluster.settings.domain;
   const health = assessTokenHealth(cluster, discovery.systemNow());
+  const clientName = dns?.getClientName(cluster);
   return {
     kind: cluster.kind,
     state: getClusterState(cluster),
@@ -80,7 +83,7 @@ export function buildTokenStatus(
     missing: countVacancies(cluster),
     members: cluster.kind === "dns" ? listDnsMembers(cluster, domain) : listStatusMembers(cluster, health),
     waiting: waiting.map((member) => ({ name: member.name, since: toIsoTime(member.registeredAt) })),
-    warnings: listTokenWarnings(cluster),
+    warnings: listTokenWarnings(discovery.rules, cluster),
     refusals: (cluster.refusals ?? []).map((refusal) => ({
       time: toIsoTime(refusal.time),
       name: refusal.name,
@@ -90,6 +93,9 @@ export function buildTokenStatus(
     initial_cluster: buildInitialClusterValue(cluster),
     domain,
     client_port: cluster.settings.clientPort ?? options.dnsClientPort,
+    client_scheme: findClientScheme(cluster),
+    client_url: clientName?.url,
+    client_url_problem: clientName?.problem,
     created_at: toIsoTime(cluster.createdAt),
     expires_at: toOptionalIsoTime(getExpiry(cluster)),
     permanent: isPermanent(cluster),
@@ -104,6 +110,13 @@ export function buildTokenStatus(
       signed: toStatusSigned(cluster),
     }),
   };
+}
+
+/** A reported client URL counts most, then the token's setting, and then the peers' scheme. */
+function findClientScheme(cluster: TokenCluster): Scheme | undefined {
+  const [first] = listCurrentVoters(cluster);
+  const getScheme = (urls: readonly string[] = []): Scheme | undefined => parseKnownUrls(urls)[0]?.scheme;
+  return getScheme(first?.clientUrls) ?? cluster.settings.clientScheme ?? getScheme(first?.peerUrls);
 }
 
 /** Counts the voting members of the last report, or else all registrations. */

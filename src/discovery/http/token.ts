@@ -87,6 +87,9 @@ const WAIT_PARAMETERS = v.object({
 export const READ_TOKEN_PARAMETERS = v.object({
   status: defineSwitch("returns the progress, warnings and refusals"),
   domain: defineSwitch("returns the DNS domain; its errors are plain text"),
+  zone: defineText(
+    "returns the DNS records below this domain, as the lines of a zone file; its errors are plain text",
+  ),
   signed: defineSwitch("returns the messages of a signed token"),
   ...WAIT_PARAMETERS.entries,
   sorted: defineBoolean("sorts by member ID instead of arrival"),
@@ -102,6 +105,7 @@ export async function readToken(
   const accept = c.req.header("accept");
   if (query.signed) return readSignedMessages(services, c);
   if (query.domain) return readDomain(services, c);
+  if (query.zone !== undefined) return readZoneFile(services, c, query.zone);
   if (isPoll(c, query)) return servePoll(services, c, await findOpenToken(services, c, "poll"), query);
   if (query.status || accept?.includes(STATUS_TYPE))
     return respondWithStatus(services, await findLiveToken(c));
@@ -123,6 +127,16 @@ async function readDomain({ dns }: HttpServices, c: HttpContext): Promise<Respon
   const domain = dns.getDomain(cluster);
   if (domain === undefined) throw new V2Rejection("keyNotFound", NO_DNS_NAME);
   return plainText(`${domain}\n`, { [LIFETIME_HEADER]: describeLifetime(cluster) });
+}
+
+async function readZoneFile(
+  { formatZoneFile, options }: HttpServices,
+  c: HttpContext,
+  domain: string,
+): Promise<Response> {
+  c.set("errorFormat", "text");
+  const { cluster } = await findLiveToken(c);
+  return plainText(formatZoneFile(cluster, domain, options.dnsClientPort));
 }
 
 export async function deleteToken(services: HttpServices, c: HttpContext): Promise<Response> {

@@ -1,14 +1,12 @@
 /** The rules for a new token. Like those in cluster-rules.ts, they return its record or throw a RefusedError. Pure. */
 import { plural } from "#lib/plural.ts";
+import { checkSettings } from "./check-settings.ts";
 import type { DnsCluster, OpenCluster, Token } from "./cluster.ts";
 import { isCluster, requireOpen, type StoredTokenState } from "./cluster-rules.ts";
-import { createDnsToken } from "./dns-token.ts";
-import { checkDomain } from "./domain-name.ts";
-import { checkLabel, checkSrvName } from "./label.ts";
+import { checkNotEmpty, createDnsToken } from "./dns-token.ts";
 import { rejectRequest } from "./rejection.ts";
 import type { CreateRequest } from "./requests.ts";
 import type { Moment, Rules } from "./rule-inputs.ts";
-import type { TokenSettings } from "./settings.ts";
 
 /**
  * Creates the cluster of a minted token: a DNS token if the request lists members, and otherwise an open one. Uses one
@@ -61,18 +59,25 @@ function buildCommonFields(rules: Rules, token: Token, request: CreateRequest, m
 }
 
 /**
- * Applies the rules that only concern new tokens, and returns the settings as they are stored: DNS names are in lower
- * case, without a trailing dot. A setting whose schema says everything needs no line here.
- * @throws RefusedError bad_domain, domain_not_allowed, bad_srv_name, bad_label.
+ * Puts back a DNS token that the service has lost, or that was deleted. Uses one index.
+ * @param state The token's state, with expiry applied.
+ * @throws RefusedError token_exists, bad_member, or like `createCluster`.
  */
-function checkSettings({ allowedDomains }: Rules, given: TokenSettings): TokenSettings {
-  const { domain, srvName, label } = given;
-  return {
-    ...given,
-    domain: domain === undefined ? undefined : checkDomain(allowedDomains, domain),
-    srvName: srvName ? checkSrvName(srvName) : undefined,
-    label: checkLabel(label),
-  };
+export function restoreDnsToken(
+  rules: Rules,
+  token: Token,
+  request: CreateRequest,
+  state: StoredTokenState,
+  moment: Moment,
+): OpenCluster | DnsCluster {
+  if (isCluster(state))
+    rejectRequest("token_exists", "this token exists, and was not replaced", {
+      advice: "to change the list of a DNS token, use `quorate token set-members`",
+    });
+  checkNotEmpty(request.members ?? []);
+  // The tombstone's hash is kept, so that the owner's idempotency key finds the token again.
+  const restored = { ...request, idempotencyHash: state?.idempotencyHash };
+  return createCluster({ ...rules, allowsClientLabel: true }, token, restored, moment);
 }
 
 /**

@@ -36,6 +36,16 @@ export function toPublishedCluster(cluster: TokenCluster): PublishedCluster {
   };
 }
 
+/** The name `client.DOMAIN` with its addresses and the URL that clients use, or else why it is not published. */
+export type ClientName =
+  | {
+      readonly name: string;
+      readonly addresses: readonly string[];
+      readonly url: string;
+      readonly problem?: never;
+    }
+  | { readonly problem: string; readonly url?: never };
+
 export type DnsRecordType = "SOA" | "NS" | "A" | "AAAA" | "SRV" | "TXT" | "MX" | "CAA";
 
 /** RFC 1035 §3.3.13. Times are seconds. */

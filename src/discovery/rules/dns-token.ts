@@ -3,11 +3,20 @@
  * an IP address gets a host name below the token's domain. That name becomes its peer URL, so no edit may change it for
  * as long as the member is listed. Pure.
  */
+import type { SettingChange } from "#discovery-api/messages/token-status.ts";
 import { plural } from "#lib/plural.ts";
 import { truncate } from "#lib/truncate.ts";
+import { checkSettings, isSameDomain } from "./check-settings.ts";
 import type { DnsCluster, DnsMember, TokenCluster } from "./cluster.ts";
 import { describeMemberByName } from "./conflicts.ts";
-import { DOMAIN_LENGTH_MAX, HOST_LABELS_MAX, isHostLabel } from "./domain-name.ts";
+import {
+  CLIENT_LABEL,
+  DOMAIN_LENGTH_MAX,
+  HOST_LABELS_MAX,
+  isHashedLabel,
+  isHostLabel,
+  isWithin,
+} from "./domain-name.ts";
 import {
   hasAddress,
   isLocalOnly,
@@ -17,8 +26,9 @@ import {
   toCanonicalUrl,
 } from "./peer-url.ts";
 import { rejectRequest } from "./rejection.ts";
-import type { ListedMember, MemberEdit } from "./requests.ts";
+import type { ListEdit, ListedMember, MemberEdit } from "./requests.ts";
 import type { Rules } from "./rule-inputs.ts";
+import { type TokenSettings, toParameterName } from "./settings.ts";
 
 /** Fits a scheme, the longest host name and a port. */
 const URL_LENGTH_MAX = 270;
@@ -28,14 +38,23 @@ const QUOTED_LIST_LENGTH_MAX = 2000;
 /** Cached, because every new member is compared with all the others. */
 const parsedUrls = new WeakMap<DnsMember, PeerUrl>();
 
-export interface EditedList {
-  /** It is the input object itself if nothing has changed. */
-  readonly cluster: DnsCluster;
+export interface EditedMember {
   readonly change: "added" | "moved" | "unchanged" | "removed";
   /** The member after the edit, or the member that was removed. */
   readonly member: DnsMember;
   /** A moved member as it was before. */
   readonly previous?: DnsMember;
+}
+
+export interface EditedList extends EditedMember {
+  /** It is the input object itself if nothing has changed. */
+  readonly cluster: DnsCluster;
+}
+
+export interface ReplacedList extends Pick<EditedList, "cluster"> {
+  /** The members that were removed, moved and added, in this order. */
+  readonly members: readonly EditedMember[];
+  readonly settings: readonly SettingChange[];
 }
 
 /**
@@ -48,15 +67,7 @@ export function createDnsToken(
   size: number,
   listed: readonly ListedMember[],
 ): DnsCluster {
-  if (listed.length !== size)
-    rejectRequest(
-      "bad_member",
-      `the size is ${size}, but the request lists ${plural(listed.length, "member")}`,
-      {
-        advice:
-          "list every member for --discovery-srv, or none if they are going to register with the discovery URL",
-      },
-    );
+  checkCount(size, listed);
   return listed.reduce((cluster, member) => addMember(rules, cluster, member).cluster, empty);
 }
 
@@ -69,6 +80,110 @@ export function editMemberList(rules: Rules, cluster: DnsCluster, { name, peerUr
   if (peerUrl === undefined) return removeMember(cluster, existing ?? rejectUnknownName(cluster, name));
   if (existing !== undefined) return moveMember(rules, cluster, existing, peerUrl);
   return addMember(rules, cluster, { name, peerUrl });
+}
+
+/**
+ * Replaces the whole list, and the settings that the edit names. Only the final list has to be valid, so members can swap
+ * addresses. A member that stays as it is passes without a check, because a later rule or a lower limit must not make
+ * its owner's repeated request fail. Uses one index, unless nothing changes.
+ * @throws RefusedError like `editMemberList` and `checkSettings`.
+ */
+export function replaceMemberList(rules: Rules, before: DnsCluster, edit: ListEdit): ReplacedList {
+  checkNotEmpty(edit.members);
+  checkCount(edit.size, edit.members);
+  const settings = replaceSettings(rules, before.settings, edit.settings);
+  const { kept, moves, additions, dropped } = compareLists(before.members, edit.members);
+  checkDropped(dropped);
+
+  const checked = [...kept];
+  const moved = moves.map(({ previous, peerUrl }): EditedMember => {
+    const member = checkMove(rules, before, previous, peerUrl, checked);
+    checked.push(member);
+    return { change: "moved", member, previous };
+  });
+  // The members keep their places, so that the order of the request changes nothing.
+  const members = before.members.flatMap((old) => checked.find(({ name }) => name === old.name) ?? []);
+  let cluster: DnsCluster = { ...before, settings, members };
+  for (const listed of additions) cluster = addMember(rules, cluster, listed).cluster;
+
+  const changes = [
+    ...dropped.map((member): EditedMember => ({ change: "removed", member })),
+    ...moved,
+    ...additions.map((member): EditedMember => ({ change: "added", member })),
+  ];
+  const settingChanges = compareSettings(before.settings, settings);
+  const isUnchanged = changes.length === 0 && settingChanges.length === 0;
+  return { cluster: isUnchanged ? before : cluster, members: changes, settings: settingChanges };
+}
+
+/** Matches the members by name. DNS ignores the case of letters, so another spelling is still the same member. */
+function compareLists(stored: readonly DnsMember[], listed: readonly ListedMember[]) {
+  const unmatched = new Map(stored.map((member) => [member.name.toLowerCase(), member]));
+  const kept: DnsMember[] = [];
+  const moves: { previous: DnsMember; peerUrl: string }[] = [];
+  const additions: ListedMember[] = [];
+  for (const { name, peerUrl } of listed) {
+    const previous = unmatched.get(name.toLowerCase());
+    // A name that is listed twice becomes an addition, which `checkName` rejects.
+    unmatched.delete(name.toLowerCase());
+    if (previous === undefined) additions.push({ name, peerUrl });
+    else if (previous.peerUrl === peerUrl) kept.push(previous);
+    else moves.push({ previous, peerUrl });
+  }
+  return { kept, moves, additions, dropped: [...unmatched.values()] };
+}
+
+/** A list from a partial inventory would take the names of running members, and with them the quorum. */
+function checkDropped(dropped: readonly DnsMember[]): void {
+  if (dropped.length <= 1) return;
+  rejectRequest(
+    "bad_member",
+    `the list lacks ${plural(dropped.length, "member")} (${formatNames(dropped)}), but one request may only remove one`,
+    {
+      advice:
+        "check that the list is complete; if those members have left the cluster, remove each with DELETE URL/members/NAME or `quorate token remove-member`, and send the list again",
+    },
+  );
+}
+
+/** The domain is in every peer URL, so it never changes. It may be repeated, so that one list serves `/new` too. */
+function replaceSettings(rules: Rules, stored: TokenSettings, named: TokenSettings): TokenSettings {
+  if ("domain" in named && !isSameDomain(stored, named))
+    rejectRequest("bad_domain", `this token's domain cannot be changed to ${quote(named.domain ?? "")}`, {
+      advice: "leave out `domain`, or create another token for that domain",
+    });
+  return { ...checkSettings(rules, { ...stored, ...named, domain: undefined }), domain: stored.domain };
+}
+
+function compareSettings(before: TokenSettings, after: TokenSettings): SettingChange[] {
+  const fields = Object.keys(after) as (keyof TokenSettings)[];
+  return fields
+    .filter((field) => before[field] !== after[field])
+    .map((field) => ({
+      name: toParameterName(field),
+      from: before[field]?.toString(),
+      to: after[field]?.toString(),
+    }));
+}
+
+/** @throws RefusedError bad_member. */
+export function checkNotEmpty(listed: readonly ListedMember[]): void {
+  if (listed.length > 0) return;
+  rejectRequest("bad_member", "the request lists no member", {
+    advice: "send member=NAME=PEER_URL for each member, such as member=infra0=http://10.0.1.10:2380",
+  });
+}
+
+function checkCount(size: number, listed: readonly ListedMember[]): void {
+  if (listed.length === size) return;
+  rejectRequest(
+    "bad_member",
+    `the size is ${size}, but the request lists ${plural(listed.length, "member")}`,
+    {
+      advice:
+        "list every member for --discovery-srv, or none if they are going to register with the discovery URL",
+    },
+  );
 }
 
 /**
@@ -113,6 +228,19 @@ function addMember(rules: Rules, cluster: DnsCluster, { name, peerUrl }: ListedM
 function moveMember(rules: Rules, cluster: DnsCluster, previous: DnsMember, peerUrl: string): EditedList {
   if (previous.peerUrl === peerUrl) return { change: "unchanged", member: previous, cluster };
   const others = cluster.members.filter((each) => each !== previous);
+  const member = checkMove(rules, cluster, previous, peerUrl, others);
+  const members = cluster.members.map((each) => (each === previous ? member : each));
+  return { change: "moved", member, previous, cluster: { ...cluster, members } };
+}
+
+/** Returns the member at its new URL. */
+function checkMove(
+  rules: Rules,
+  cluster: DnsCluster,
+  previous: DnsMember,
+  peerUrl: string,
+  others: readonly DnsMember[],
+): DnsMember {
   const url = checkUrl(rules, cluster, peerUrl, others);
   if (!hasAddress(url) && hasAddress(parseMemberUrl(previous)))
     rejectRequest(
@@ -120,9 +248,7 @@ function moveMember(rules: Rules, cluster: DnsCluster, previous: DnsMember, peer
       `${describeMemberByName(previous)} cannot move to the host name ${url.host}, because the name by which its peers know it would have no address`,
       { advice: "give the new machine's IP address" },
     );
-  const member = { ...previous, peerUrl };
-  const members = cluster.members.map((each) => (each === previous ? member : each));
-  return { change: "moved", member, previous, cluster: { ...cluster, members } };
+  return { ...previous, peerUrl };
 }
 
 function removeMember(cluster: DnsCluster, member: DnsMember): EditedList {
@@ -141,13 +267,16 @@ function parseMemberUrl(member: DnsMember): PeerUrl {
 }
 
 function rejectUnknownName(cluster: DnsCluster, name: string): never {
-  const names = cluster.members.map((member) => member.name);
   return rejectRequest("member_unknown", `the token has no member named ${quote(name)}`, {
-    advice: `its members are ${truncate(names.join(", "), QUOTED_LIST_LENGTH_MAX)}`,
+    advice: `its members are ${formatNames(cluster.members)}`,
   });
 }
 
-function checkName({ reservedNames }: Rules, cluster: DnsCluster, name: string): void {
+function formatNames(members: readonly DnsMember[]): string {
+  return truncate(members.map(({ name }) => name).join(", "), QUOTED_LIST_LENGTH_MAX);
+}
+
+function checkName({ reservedNames, allowsClientLabel }: Rules, cluster: DnsCluster, name: string): void {
   if (!isHostLabel(name))
     rejectRequest("bad_member", `the name ${quote(name)} cannot be part of a host name`, {
       advice: "use up to 63 letters, digits and hyphens, with no hyphen at either end",
@@ -164,6 +293,10 @@ function checkName({ reservedNames }: Rules, cluster: DnsCluster, name: string):
         advice: "give each member a name of its own; DNS ignores the case of letters",
       },
     );
+  if (label === CLIENT_LABEL && allowsClientLabel !== true)
+    rejectRequest("bad_member", `the name ${quote(name)} is reserved for the addresses of all members`, {
+      advice: "choose another name for the member",
+    });
   if (cluster.settings.domain === undefined) return;
   const host = `${label}.${cluster.settings.domain}`;
   if (host.length > DOMAIN_LENGTH_MAX || reservedNames?.has(host) === true)
@@ -179,20 +312,25 @@ function checkUrl(rules: Rules, cluster: DnsCluster, text: string, others: reado
       advice: "give each member one URL, such as http://10.0.1.10:2380",
     });
   const url = parsePeerUrl(text);
-  const labels = url.host.split(".");
-  if (url.reach === "unspecified" || url.host.includes("%") || labels.length > HOST_LABELS_MAX)
+  if (url.reach === "unspecified" || url.host.includes("%") || url.host.split(".").length > HOST_LABELS_MAX)
     rejectRequest("bad_member", `the host of ${text} cannot be published in DNS`, {
       advice: "give an address at which the other machines reach this member",
     });
-  const isOwnDomain = (name: readonly string[]): boolean =>
-    name.join(".") === cluster.settings.domain ||
-    (name.length > 0 && name[0] === rules.getDnsLabel?.(cluster));
-  if (isOwnDomain(labels) || isOwnDomain(labels.slice(1)))
+  if (isInOwnDomain(rules, cluster, url.host))
     rejectRequest("bad_member", `${url.host} is in this token's own domain, so it would have no address`, {
       advice: "give the machine's IP address, which the service then publishes under the member's name",
     });
   for (const other of others) checkCompatible(url, other);
   return url;
+}
+
+/** Whether a host name is at any depth below one of the token's domains, where only its members' own labels have addresses. */
+export function isInOwnDomain({ getDnsLabel }: Rules, cluster: TokenCluster, host: string): boolean {
+  const { domain } = cluster.settings;
+  if (domain !== undefined && isWithin(host, domain)) return true;
+  // A generated label is a hash, so no other name contains it by chance.
+  const label = getDnsLabel?.(cluster) ?? "";
+  return isHashedLabel(label) && host.split(".").includes(label);
 }
 
 function checkCompatible(url: PeerUrl, other: DnsMember): void {

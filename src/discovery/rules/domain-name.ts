@@ -13,6 +13,9 @@ export const DOMAIN_LENGTH_MAX = 253;
  */
 export const HOST_LABELS_MAX = 32;
 
+/** `client.DOMAIN` has the addresses of all members, for programs that take one host name. */
+export const CLIENT_LABEL = "client";
+
 /** RFC 1123 §2.1, plus the underscore, which is common in container networks. */
 const LABEL = /^\w(?:[\w-]{0,61}\w)?$/;
 const CUSTOM_FOLDER = "discovery/";

@@ -1,16 +1,21 @@
 /**
- * The rules for `Idempotency-Key` (draft-ietf-httpapi-idempotency-key-header). The registry maps the key's hash to a
- * random token. If the token were derived from the key, it could be created again after it has expired or been deleted,
- * and old machines would then bootstrap a second cluster.
+ * The rules for `Idempotency-Key` (draft-ietf-httpapi-idempotency-key-header). The registry maps the key's hash to a token.
+ *
+ * An open token is random. If it were derived from the key, it could be created again after it has expired or been
+ * deleted, and old machines would then bootstrap a second cluster. A DNS token is derived, because nobody registers
+ * with it, and its cluster needs the same names back after the service has lost its data.
  */
 import { hash } from "node:crypto";
 import { IDEMPOTENCY_KEY, IDEMPOTENCY_KEY_FORM } from "#discovery-api/messages/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
-import type { TokenCluster } from "./cluster.ts";
+import { isSameDomain } from "./check-settings.ts";
+import type { Token, TokenCluster } from "./cluster.ts";
 import { isCluster, type StoredTokenState } from "./cluster-rules.ts";
+import { replaceMemberList } from "./dns-token.ts";
 import { isGuessable } from "./guessable-key.ts";
 import { rejectRequest } from "./rejection.ts";
-import type { CreateRequest } from "./requests.ts";
+import type { CreateRequest, ListEdit } from "./requests.ts";
+import type { Rules } from "./rule-inputs.ts";
 
 export interface Idempotency {
   readonly hashes: Pick<TokenCluster, "idempotencyHash" | "parametersHash">;
@@ -18,10 +23,12 @@ export interface Idempotency {
    * The owner key. It is derived, because a repeated request must return the same one, and owner keys are never stored.
    */
   readonly ownerKey: string;
+  /** Only set if the request lists members. */
+  readonly token: Token | undefined;
 }
 
 /**
- * Derives the hashes and the owner key from a request's key. Stored tokens depend on these hashes, so the derivation
+ * Derives the hashes, the owner key and a DNS token from a request's key. Stored tokens depend on these hashes, so the derivation
  * must never change.
  * @param header The key, bare or in the draft's double quotes.
  * @param keyName The name of the client's `--new-key`. Each name has its own idempotency keys.
@@ -47,6 +54,7 @@ export function deriveIdempotency(header: string, request: CreateRequest, keyNam
       parametersHash: derive("parameters", 16, ...listHashedParameters(request)),
     },
     ownerKey: derive("owner key", 48),
+    token: request.members?.length ? (derive("DNS token", 32) as Token) : undefined,
   };
 }
 
@@ -59,19 +67,47 @@ function listHashedParameters({ size, settings = {}, members = [] }: CreateReque
 }
 
 /**
- * Returns the cluster for a repeated request.
+ * Returns the cluster for a repeated request. A DNS token can be edited, so its list and most settings may differ.
  * @param state The state of the token that the key created.
  * @throws RefusedError idempotency_key_spent, idempotency_key_used.
  */
-export function getRepeatedCluster(state: StoredTokenState, { parametersHash }: CreateRequest): TokenCluster {
+export function getRepeatedCluster(state: StoredTokenState, request: CreateRequest): TokenCluster {
   if (!isCluster(state)) {
     const end = state?.reason === "deleted" ? "was deleted" : "expired";
     const when = state === undefined ? "" : ` at ${new Date(state.at).toISOString()}`;
-    rejectRequest("idempotency_key_spent", `the token of this Idempotency-Key ${end}${when}`, {
-      advice: "a running cluster needs no new token, and a new cluster needs a new key",
-    });
+    const advice = request.members?.length
+      ? "a new cluster needs a new key; if a running cluster needs its names back, ask the operator to run `quorate token restore`"
+      : "a running cluster needs no new token, and a new cluster needs a new key";
+    rejectRequest("idempotency_key_spent", `the token of this Idempotency-Key ${end}${when}`, { advice });
   }
-  return state.parametersHash === parametersHash ? state : rejectUsedKey();
+  const { members = [], settings = {}, parametersHash } = request;
+  const isSameDnsToken = state.kind === "dns" && members.length > 0 && isSameDomain(state.settings, settings);
+  return isSameDnsToken || state.parametersHash === parametersHash ? state : rejectUsedKey();
+}
+
+/** Says how a repeated request's DNS token differs from what the request would create at an empty service. */
+export function listReplayWarnings(
+  rules: Rules,
+  cluster: TokenCluster,
+  edit: ListEdit,
+  derived?: Token,
+): string[] {
+  if (cluster.kind !== "dns") return [];
+  const warnings: string[] = [];
+  try {
+    if (replaceMemberList(rules, cluster, edit).cluster !== cluster)
+      warnings.push(
+        "the token has other members or settings, and was not changed; to apply these, send them with PUT to its URL followed by /members",
+      );
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    warnings.push(`the token was not changed, and would reject this list: ${error.message}`);
+  }
+  if (cluster.token !== derived)
+    warnings.push(
+      "this token is older than quorate 0.7, so if the service loses it, this key gets a token with another URL and another generated domain; keep the URL, with which the operator can restore it",
+    );
+  return warnings;
 }
 
 export function rejectUsedKey(): never {

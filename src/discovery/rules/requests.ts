@@ -12,6 +12,13 @@ export interface MemberEdit {
   readonly peerUrl: string | undefined;
 }
 
+/** Replaces all members of a DNS token. */
+export interface ListEdit extends Pick<CreateRequest, "size"> {
+  readonly members: readonly ListedMember[];
+  /** Only the settings that are present change. One whose value is undefined returns to its default. */
+  readonly settings: TokenSettings;
+}
+
 /** The client behind a request, as access.ts has identified it. */
 export interface Caller {
   readonly from: string;

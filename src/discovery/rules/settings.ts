@@ -15,10 +15,19 @@ export const TOKEN_SETTINGS = v.object({
     "domain for the SRV records, which makes the token permanent; needs --dns-allow-domain",
   ),
   clientPort: defineSetting(PORT, "port in client SRV records"),
+  clientScheme: defineSetting(
+    v.picklist(["http", "https"], "expected http or https"),
+    "scheme of the client SRV records; by default that of the peer URLs",
+  ),
   srvName: defineSetting(v.string(), "name that members and clients pass as --discovery-srv-name"),
 });
 
 export type TokenSettings = Readonly<v.InferOutput<typeof TOKEN_SETTINGS>>;
+
+/** Returns the name of a setting's parameter: `client-port` for `clientPort`. */
+export function toParameterName(field: string): string {
+  return field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
 
 /**
  * A setting is optional, because the tokens that are already stored lack it.

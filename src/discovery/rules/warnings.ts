@@ -6,8 +6,10 @@
 import { plural } from "#lib/plural.ts";
 import { getQuorum } from "#lib/quorum.ts";
 import { isSealed, listRegisteredVoters, type TokenCluster, type TokenMember } from "./cluster.ts";
-import { getCustomLabel, isHostLabel } from "./domain-name.ts";
+import { isInOwnDomain } from "./dns-token.ts";
+import { getCustomLabel, isHostLabel, isWithin } from "./domain-name.ts";
 import { formatAuthority, isLocalOnly, type PeerUrl, parseKnownUrls } from "./peer-url.ts";
+import type { Rules } from "./rule-inputs.ts";
 import { getWantedSize, hasReported, listCurrentVoters } from "./signed/current-members.ts";
 import { listProtection } from "./signed/list-protection.ts";
 import { getStoredReport } from "./signed/stored-messages.ts";
@@ -19,15 +21,15 @@ const SIZE_ADVISED_MAX = 7;
 const cache = new WeakMap<TokenCluster, readonly string[]>();
 
 /** Returns the warnings about a cluster's size and voting members. */
-export function listTokenWarnings(cluster: TokenCluster): readonly string[] {
+export function listTokenWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
   if (cluster.kind === "open" && !cluster.isCustom && cluster.members.length === 0)
     return findSizeWarnings(cluster.size);
-  const warnings = cache.get(cluster) ?? findWarnings(cluster);
+  const warnings = cache.get(cluster) ?? findWarnings(rules, cluster);
   cache.set(cluster, warnings);
   return warnings;
 }
 
-function findWarnings(cluster: TokenCluster): readonly string[] {
+function findWarnings(rules: Rules, cluster: TokenCluster): readonly string[] {
   const voters = (cluster.kind === "open" ? listRegisteredVoters(cluster) : listCurrentVoters(cluster)).map(
     withUrls,
   );
@@ -38,6 +40,7 @@ function findWarnings(cluster: TokenCluster): readonly string[] {
     ...findNameWarnings(cluster, voters),
     ...findSchemeWarnings(cluster, voters),
     ...findAddressWarnings(voters),
+    ...findHostWarnings(rules, cluster, voters),
     ...findDiscoveryUrlWarnings(voters),
   ];
 }
@@ -177,6 +180,24 @@ function findAddressWarnings(voters: readonly Voter[]): string[] {
     }
   }
   return warnings;
+}
+
+/**
+ * We answer NXDOMAIN for a host name in our zones, unless a token publishes it. Such a name may still work, because it can
+ * be another token's, or resolvers may send us only a part of the zone. A cluster that has reported has shown that it does.
+ */
+function findHostWarnings(rules: Rules, cluster: TokenCluster, voters: readonly Voter[]): string[] {
+  const { zones = [], reservedNames } = rules;
+  const isSuspect = ({ host }: PeerUrl): boolean =>
+    zones.some((zone) => isWithin(host, zone)) &&
+    reservedNames?.has(host) !== true &&
+    (!hasReported(cluster) || isInOwnDomain(rules, cluster, host));
+  const suspects = voters.filter(({ urls }) => urls.some(isSuspect));
+  const example = suspects[0]?.urls.find(isSuspect);
+  if (example === undefined) return [];
+  return [
+    `${describeAdvertisers(suspects)} host names in this service's own zones, such as ${example.host}, for which this token publishes no address: use IP addresses, unless those names resolve elsewhere`,
+  ];
 }
 
 function findDiscoveryUrlWarnings(voters: readonly Voter[]): string[] {

@@ -11,7 +11,7 @@ import { truncate } from "#lib/truncate.ts";
 import { type Counts, toDurationClass } from "../rules/activity.ts";
 import type { Token, TokenCluster, TokenMember } from "../rules/cluster.ts";
 import type { RegistrationPlan } from "../rules/cluster-rules.ts";
-import type { EditedList } from "../rules/dns-token.ts";
+import type { EditedMember } from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import type { Caller } from "../rules/requests.ts";
 import type { TokenSettings } from "../rules/settings.ts";
@@ -29,6 +29,7 @@ export type TokenEvent =
   | "member added"
   | "member moved"
   | "member removed"
+  | "setting changed"
   | "member deleted"
   | "token deleted"
   | "tokens purged"
@@ -135,7 +136,7 @@ export class EventLog {
     this.write("member deleted", cluster, caller, fields);
   }
 
-  logEdit({ change, cluster, member }: EditedList, caller: Caller | undefined): void {
+  logEdit(cluster: TokenCluster, { change, member }: EditedMember, caller: Caller | undefined): void {
     if (change === "unchanged") return;
     const fields = {
       member: redactTokens(`${member.name}=${member.peerUrl}`, cluster),

@@ -8,7 +8,7 @@ import type { OpenPolls, RateLimit, RequestSlots } from "../access/client-limits
 import type { PublicUrls } from "../access/public-url.ts";
 import type { ServeOptions } from "../config/serve-flags.ts";
 import type { TokenCluster } from "../rules/cluster.ts";
-import type { RRset } from "../rules/dns-records.ts";
+import type { ClientName, RRset } from "../rules/dns-records.ts";
 import type { ServiceMetrics } from "./metrics.ts";
 import type { Discovery } from "./service.ts";
 
@@ -23,6 +23,8 @@ export interface ProtocolServices {
   readonly rateLimit: RateLimit;
   readonly polls: OpenPolls;
   readonly slots: RequestSlots;
+  /** Prints a token's records below any domain, even if DNS is disabled (dns/zone-file.ts). */
+  readonly formatZoneFile: (cluster: TokenCluster, domain: string, clientPort: number) => string;
   /** Undefined if DNS is disabled. */
   readonly dns?: PublishedNames | undefined;
 }
@@ -31,6 +33,8 @@ export interface ProtocolServices {
 interface PublishedNames {
   readonly addresses: readonly HostPort[];
   listRecords(cluster: TokenCluster): readonly RRset[];
+  /** Returns undefined if the token has no domain. */
+  getClientName(cluster: TokenCluster): ClientName | undefined;
   /** Returns the domain for `--discovery-srv`, or undefined if the token has none. */
   getDomain(cluster: TokenCluster): string | undefined;
 }

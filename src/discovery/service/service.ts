@@ -34,15 +34,28 @@ import {
   requireOpen,
   toDeletionTombstone,
 } from "../rules/cluster-rules.ts";
-import { createCluster, createCustomCluster } from "../rules/create-cluster.ts";
+import { createCluster, createCustomCluster, restoreDnsToken } from "../rules/create-cluster.ts";
 import { getDnsLabel } from "../rules/dns-label.ts";
-import { type EditedList, editMemberList, requireEditable } from "../rules/dns-token.ts";
+import {
+  type EditedList,
+  editMemberList,
+  type ReplacedList,
+  replaceMemberList,
+  requireEditable,
+} from "../rules/dns-token.ts";
 import { hashToken } from "../rules/hash-token.ts";
 import { getRepeatedCluster } from "../rules/idempotency.ts";
 import { extendCluster } from "../rules/lifetime.ts";
 import { rejectRequest } from "../rules/rejection.ts";
 import { removeMember } from "../rules/remove-member.ts";
-import type { Caller, CreateRequest, MemberEdit, RegisterRequest, SignedRequest } from "../rules/requests.ts";
+import type {
+  Caller,
+  CreateRequest,
+  ListEdit,
+  MemberEdit,
+  RegisterRequest,
+  SignedRequest,
+} from "../rules/requests.ts";
 import type { Rules } from "../rules/rule-inputs.ts";
 import { acceptMessage, isReportDue, toRegisterRequest } from "../rules/signed/accept-message.ts";
 import { checkRecipient } from "../rules/signed/check-recipient.ts";
@@ -70,6 +83,12 @@ export interface StoredRegistration extends RegistrationPlan<OpenCluster> {
   readonly warnings: readonly string[];
 }
 
+export interface CreatedOnce {
+  readonly cluster: TokenCluster;
+  /** False if an earlier request with the same key created the token. */
+  readonly created: boolean;
+}
+
 /** @throws EnvironmentError if the registry cannot be read, after closing it. */
 export async function createDiscovery(options: DiscoveryOptions): Promise<Discovery> {
   const savedTime = await options.registry.readSavedTime().catch(async (error: unknown) => {
@@ -90,8 +109,8 @@ export class Discovery {
   readonly storage: StorageLimit;
   /** The system clock, in milliseconds since 1970. Ages and health use it; expiry uses `tokens.now`, which ignores jumps. */
   readonly systemNow: () => number;
+  readonly rules: Rules;
   readonly #registry: Registry;
-  readonly #rules: Rules;
   readonly #clock: ExpiryClock;
   readonly #changes: TokenChanges;
   readonly #stopping = new AbortController();
@@ -105,11 +124,18 @@ export class Discovery {
 
   constructor(options: DiscoveryOptions, savedTime: number | undefined) {
     const { registry, logger = silentLogger, monotonicNow = () => performance.now() } = options;
-    const { maxSize = 100, tokenTtlMs = WEEK_MS, reportTtlMs, allowedDomains = [], reservedNames } = options;
+    const {
+      maxSize = 100,
+      tokenTtlMs = WEEK_MS,
+      reportTtlMs,
+      allowedDomains = [],
+      zones,
+      reservedNames,
+    } = options;
     const systemNow = options.now ?? Date.now;
     const ownLogger = logger.child({ caller: "discovery/service" });
     const clock = createTokenClock({ systemNow, monotonicNow, savedTime }, ownLogger);
-    const rules = { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, reservedNames, getDnsLabel };
+    const rules = { maxSize, tokenTtlMs, reportTtlMs, allowedDomains, zones, reservedNames, getDnsLabel };
     const stopping = this.#stopping.signal;
     const tokens = new LiveTokens(registry, rules, clock, stopping);
     const storage = new StorageLimit(registry.usage, options, monotonicNow);
@@ -119,7 +145,7 @@ export class Discovery {
     this.storage = storage;
     this.systemNow = systemNow;
     this.#registry = registry;
-    this.#rules = rules;
+    this.rules = rules;
     this.#clock = clock;
     this.#events = events;
     this.#refusals = refusals;
@@ -185,32 +211,66 @@ export class Discovery {
     const change = { token, caller: request.caller, isNew: true, refusal };
     const { result } = await this.#changes.apply(change, (state, moment) => {
       assert(state === undefined, () => "a new token already exists: is the random number generator broken?");
-      return { state: createCluster(this.#rules, token, request, moment), events: 1 };
+      return { state: createCluster(this.rules, token, request, moment), events: 1 };
     });
     return result.state;
   }
 
   /**
    * Creates at most one token for the request's `idempotencyHash`, even if several front ends get the request at once.
+   * @param derived The token to create. Without it, one is minted.
    * @throws RefusedError like `create` and `getRepeatedCluster`.
    */
-  async createOnce(request: CreateRequest): Promise<{ cluster: TokenCluster; created: boolean }> {
-    const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
+  async createOnce(request: CreateRequest, derived?: Token): Promise<CreatedOnce> {
     try {
-      let token = await this.#registry.findTokenByIdempotencyHash(hash);
+      const repeated = await this.#findRepeated(request, derived);
+      if (repeated !== undefined) return repeated;
       try {
-        if (token === undefined) return { cluster: await this.#create(request), created: true };
+        if (derived !== undefined) return await this.#createDerived(derived, request);
+        return { cluster: await this.#create(request), created: true };
       } catch (error) {
         // A concurrent request with this key may have taken the key, the domain or the last free space.
-        if (error instanceof RefusedError) token = await this.#registry.findTokenByIdempotencyHash(hash);
-        if (token === undefined) throw error;
+        const rival = error instanceof RefusedError ? await this.#findRepeated(request, derived) : undefined;
+        if (rival === undefined) throw error;
+        return rival;
       }
-      const found = await this.tokens.find(token);
-      const state = found.type === "live" ? found.cluster : found.tombstone;
-      return { cluster: getRepeatedCluster(state, request), created: false };
     } catch (error) {
       return this.#changes.reject({ caller: request.caller, refusal: "token refused" }, error);
     }
+  }
+
+  /** Looks up the key, and not the derived token, because a key from before version 0.7 has a minted one. */
+  async #findRepeated(request: CreateRequest, derived?: Token): Promise<CreatedOnce | undefined> {
+    const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
+    const token = await this.#registry.findTokenByIdempotencyHash(hash);
+    if (token === undefined) return undefined;
+    const found = await this.tokens.find(token);
+    // The tombstone's time is over, although it has not been swept yet.
+    if (found.type === "unknown" && token === derived) return undefined;
+    const state = found.type === "live" ? found.cluster : found.tombstone;
+    return { cluster: getRepeatedCluster(state, request), created: false };
+  }
+
+  /** Unlike a minted token, this one may exist: a concurrent request has created it, or the operator has restored it. */
+  async #createDerived(token: Token, request: CreateRequest): Promise<CreatedOnce> {
+    const { result } = await this.#changes.apply({ token, caller: request.caller }, (state, moment) => {
+      const created = state === undefined;
+      const cluster = created
+        ? createCluster(this.rules, token, request, moment)
+        : getRepeatedCluster(state, request);
+      return { state: cluster, events: 1, created };
+    });
+    return { cluster: result.state, created: result.created };
+  }
+
+  /** Puts back a lost DNS token. @throws RefusedError like `restoreDnsToken` and `TokenChanges.apply`. */
+  async restore(token: Token, request: CreateRequest): Promise<TokenCluster> {
+    const change: ChangeRequest = { token, caller: request.caller, refusal: "token refused" };
+    const { result } = await this.#changes.apply(change, (state, moment) => ({
+      state: restoreDnsToken(this.rules, token, request, state, moment),
+      events: 1,
+    }));
+    return result.state;
   }
 
   /**
@@ -223,7 +283,7 @@ export class Discovery {
   ): Promise<{ cluster: OpenCluster; created: boolean; index: number }> {
     const change: ChangeRequest = { token, caller: request.caller, refusal: "token refused" };
     const { result, index } = await this.#changes.apply(change, (state, moment) => {
-      const cluster = createCustomCluster(this.#rules, token, request, state, moment);
+      const cluster = createCustomCluster(this.rules, token, request, state, moment);
       return { state: cluster, events: 1, created: cluster !== state };
     });
     return { cluster: result.state, created: result.created, index };
@@ -243,7 +303,7 @@ export class Discovery {
       checkNotAbandonedRepeat(cluster, request, abandoned);
       return toRegistrationOutcome(registerMember(cluster, request, moment));
     });
-    return { ...result.plan, index, warnings: listTokenWarnings(result.plan.cluster) };
+    return { ...result.plan, index, warnings: listTokenWarnings(this.rules, result.plan.cluster) };
   }
 
   /** Applies `confirmFounder`, and resolves once the confirmation is durable. */
@@ -303,11 +363,27 @@ export class Discovery {
    */
   async editMember(token: Token, edit: MemberEdit, caller?: Caller): Promise<EditedList> {
     const { result } = await this.#changes.apply({ token, caller, refusal: "edit refused" }, (state) => {
-      const edited = editMemberList(this.#rules, requireEditable(requireLive(state, caller)), edit);
+      const edited = editMemberList(this.rules, requireEditable(requireLive(state, caller)), edit);
       return { state: edited.cluster, events: 1, quota: "essential", edited };
     });
-    this.#events.logEdit(result.edited, caller);
+    this.#events.logEdit(result.state, result.edited, caller);
     return result.edited;
+  }
+
+  /**
+   * Replaces the list of a DNS token.
+   * @throws RefusedError like `requireLive`, `requireEditable`, `replaceMemberList` and `TokenChanges.apply`.
+   */
+  async replaceMembers(token: Token, edit: ListEdit, caller?: Caller): Promise<ReplacedList> {
+    const { result } = await this.#changes.apply({ token, caller, refusal: "edit refused" }, (state) => {
+      const replaced = replaceMemberList(this.rules, requireEditable(requireLive(state, caller)), edit);
+      return { state: replaced.cluster, events: 1, quota: "essential", replaced };
+    });
+    const { cluster, members, settings } = result.replaced;
+    for (const edited of members) this.#events.logEdit(cluster, edited, caller);
+    for (const { name, to } of settings)
+      this.#events.write("setting changed", cluster, caller, { setting: name, value: to });
+    return result.replaced;
   }
 
   wait(request: WaitRequest): Promise<WaitOutcome> {
@@ -332,7 +408,7 @@ export class Discovery {
       message.purpose === "registration" ? toRegisterRequest(message, from) : REFUSAL_EVENTS[message.purpose];
     return this.#changes.apply({ token, caller: { from }, refusal }, (state, moment): ChangeOutcome => {
       checkRecipient(state, request);
-      const outcome = acceptMessage(this.#rules, state, request, { ...moment, systemNow: this.systemNow() });
+      const outcome = acceptMessage(this.rules, state, request, { ...moment, systemNow: this.systemNow() });
       if (state?.kind !== "signed") return outcome;
       const isExtraReport = message.purpose === "report" && hasReported(state) && !this.isReportDue(state);
       return isExtraReport ? outcome : { ...outcome, quota: "essential" };
@@ -365,7 +441,7 @@ export class Discovery {
     const change: ChangeRequest = { token, caller, refusal: "deletion refused" };
     const { result } = await this.#changes.apply(change, (state, { now, nextIndex }) => {
       const cluster = requireLive(state, caller);
-      return { state: toDeletionTombstone(this.#rules, cluster, now), events: 1, cluster, index: nextIndex };
+      return { state: toDeletionTombstone(this.rules, cluster, now), events: 1, cluster, index: nextIndex };
     });
     return result;
   }

@@ -155,7 +155,7 @@ test("DNS follows a full replacement after all keys are deleted, and a lost toke
     "start 2 more",
   );
   expect(await lookUp("_etcd-client._tcp.example.test", "SRV")).toBe(
-    `0 0 ${member.clientPort} new.example.test.`,
+    `0 1 ${member.clientPort} new.example.test.`,
   );
   // A token that owns a domain keeps its name in the zone, which `?domain` does not print.
   const inZone = getTokenDomain(new URL(bare).pathname.slice(1));

@@ -69,7 +69,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
       `export ETCDCTL_ENDPOINTS=127.0.0.1:2379\n${await copy(url, `>${client}<`)}`,
     );
     expect(checked).toMatch(/^(?:\S+ is healthy.*\n){3}OK\n$/);
-    expect(await output(await copy(url, "Find the members in DNS"))).toMatch(/^(?:0 0 \d{5} \S+\n){3}$/);
+    expect(await output(await copy(url, "Find the members in DNS"))).toMatch(/^(?:0 1 \d{5} \S+\n){3}$/);
   };
   const startMembers = async (url: string, shell: string, ...labels: string[]): Promise<Program[]> => {
     const commands = await Promise.all([1, 2, 3].map((n) => copy(url, ...labels, `>local${n}<`)));

@@ -134,9 +134,9 @@ test("etcd 3.5 bootstraps from http SRV records, as etcd's documentation shows",
   await createDnsToken(site, "http", `&domain=${DOMAIN}`);
 
   expect((await site.dig("SRV", `_etcd-server._tcp.${DOMAIN}`)).toSorted()).toEqual([
-    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra0.${DOMAIN}.`,
-    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra1.${DOMAIN}.`,
-    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 0 2380 infra2.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 1 2380 infra0.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 1 2380 infra1.${DOMAIN}.`,
+    `_etcd-server._tcp.${DOMAIN}. 30 IN SRV 0 1 2380 infra2.${DOMAIN}.`,
   ]);
   expect(await site.dig(...NODES.map(({ name }) => `${name}.${DOMAIN}`))).toEqual(
     NODES.map(({ name, address }) => `${name}.${DOMAIN}. 30 IN A ${address}`),

@@ -164,7 +164,7 @@ test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", asyn
   for (const zone of kind.zones) {
     const domain = inFirstZone.replace(kind.zones[0] ?? "", zone);
     const peers = await query(lab, place, "+short", "SRV", `_etcd-server._tcp.${domain}`);
-    expect(peers).toMatch(/^0 0 2380 infra0\./);
+    expect(peers).toMatch(/^0 1 2380 infra0\./);
     const { program: member } = await startMember(lab, etcd, {
       name: "infra0",
       host: MEMBER,

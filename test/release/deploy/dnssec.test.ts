@@ -109,7 +109,7 @@ test("etcd boots through a validating resolver, and new members arrive by IXFR",
   for (const n of [1, 2]) {
     const value = `value=m${n}=http://10.0.2.${n}:2380`;
     await service.curl("--fail-with-body", "-XPUT", "-d", value, `${open.url}/a${n}?prevExist=false`);
-    await expect.poll(lookUp, { interval: 250 }).toContain(`0 0 2380 a${n}.${open.domain}`);
+    await expect.poll(lookUp, { interval: 250 }).toContain(`0 1 2380 a${n}.${open.domain}`);
     expect(await lookUp()).toMatch(VALIDATED);
   }
   await service.curl("--fail-with-body", "-XDELETE", open.url);
@@ -129,8 +129,8 @@ test("the resolver rejects a forged answer and an unsigned one", async (context)
 
   // An attacker answers in Knot's place, with an altered copy of the zone.
   for (const [name, text, answer] of [
-    ["forged", signed.replaceAll(" 2380 ", " 6666 "), "0 0 6666"],
-    ["unsigned", signed.replaceAll(/^.*\sRRSIG\s+SRV\s.*\n/gm, ""), "0 0 2380"],
+    ["forged", signed.replaceAll(" 2380 ", " 6666 "), "0 1 6666"],
+    ["unsigned", signed.replaceAll(/^.*\sRRSIG\s+SRV\s.*\n/gm, ""), "0 1 2380"],
   ] as const) {
     const file = join(lab.dir, `${name}.zone`);
     writeFileSync(file, text);

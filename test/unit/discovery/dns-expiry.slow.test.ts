@@ -71,7 +71,7 @@ zone "${ZONE}" { type secondary; primaries { ${service.dns.replace(":", " port "
   const { url, domain } = await createToken(service);
   const querySecondary = (): Promise<string> => query(lab, secondary, `_etcd-server._tcp.${domain}`, "SRV");
   const polling = { interval: 200 };
-  await expect.poll(querySecondary, polling).toContain("0 0 2380");
+  await expect.poll(querySecondary, polling).toContain("0 1 2380");
 
   await expire(clock, url);
   await expect.poll(querySecondary, polling).toContain("status: NXDOMAIN");

@@ -16,6 +16,7 @@ import type { Token } from "#discovery/rules/cluster.ts";
 import { editMemberList, requireEditable } from "#discovery/rules/dns-token.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
+import type { TokenSettings } from "#discovery/rules/settings.ts";
 import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { TokenKey, type Unsigned } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
@@ -141,6 +142,8 @@ class RandomClients {
       () =>
         create({ settings: { srvName: random.pick(["", "blue"]), clientPort: n === 1 ? 4001 : undefined } }),
       () => create({ settings: { domain } }),
+      () => create({ settings: { clientScheme: "https" } }),
+      () => this.#replaceList(discovery, n),
       () => create({ size: 1, members: listMembers(1) }),
       () => this.#editDnsToken(discovery, domain, `10.0.0.${n}`),
       () => this.#editDnsToken(discovery, domain, n === 1 ? "host.test" : `[fd00::${n}]`),
@@ -166,6 +169,21 @@ class RandomClients {
     } catch (error) {
       if (!(error instanceof RefusedError)) throw error;
     }
+  }
+
+  /** Replaces the members of the current DNS token, and changes the settings that its records depend on. */
+  async #replaceList(discovery: Discovery, first: number): Promise<void> {
+    if (this.#dnsToken === undefined) return;
+    const settings = this.#random.pick<TokenSettings>([
+      { clientScheme: "https" },
+      { clientScheme: undefined, srvName: "blue" },
+      { srvName: undefined },
+    ]);
+    await discovery.replaceMembers(this.#dnsToken, {
+      size: 2,
+      members: listMembers(first, first + 1),
+      settings,
+    });
   }
 
   /**
@@ -223,6 +241,26 @@ test("one registration costs a few hundred bytes, however many tokens there are"
   await discovery.register(request(2, { token: token as Token }));
   expect(await serve(secondary)).toBe("ixfr");
   expect(secondary.bytes).toBeLessThan(1000);
+});
+
+test("a change of client-scheme reaches a secondary by IXFR, and the same list again leaves the serial alone", async () => {
+  const { discovery, serve } = await start();
+  const list = { size: 2, members: listMembers(1, 2) };
+  const { token } = await discovery.create(list);
+  const secondary = new StrictSecondary();
+  await serve(secondary);
+  await discovery.replaceMembers(token, { ...list, settings: { clientScheme: "https" } });
+  expect(await serve(secondary)).toBe("ixfr");
+  expect(secondary.records.join()).toContain("_etcd-client-ssl._tcp");
+  expect(secondary.records.join()).not.toContain("_etcd-client._tcp");
+
+  const serial = discovery.tokens.index;
+  await discovery.replaceMembers(token, {
+    size: 2,
+    members: listMembers(2, 1),
+    settings: { clientScheme: "https" },
+  });
+  expect(discovery.tokens.index).toBe(serial);
 });
 
 test("a change of the records raises the serial, even if it is no event", async () => {

@@ -149,6 +149,15 @@ const EDITS: Record<string, Edit[]> = {
   "PUT /:token/members/:name": addsAndMoves((token, name, url) =>
     token.send("PUT", `${token.path}/members/${name}`, { url }),
   ),
+  "PUT /:token/members": [
+    {
+      does: "removes, moves and adds members at once",
+      given: "DNS",
+      send: (token) =>
+        token.send("PUT", `${token.path}/members`, `member=m2=${formatPeerUrl(9)}&member=${formatMember(3)}`),
+      leaves: [3, 9],
+    },
+  ],
   "DELETE /:token/members/:name": [
     {
       does: "removes a member",
@@ -191,6 +200,18 @@ const EDITS: Record<string, Edit[]> = {
       leaves: [],
     },
     { ...registers("v3"), send: (token) => token.putV3("members/a3", formatMember(3)) },
+  ],
+  "PUT /admin/tokens/:token": [
+    {
+      does: "restores a deleted token",
+      given: "DNS",
+      async send(token) {
+        await token.send("DELETE", token.path);
+        await token.expectMembers("no token");
+        await token.restore(`member=${formatMember(3)}`);
+      },
+      leaves: [3],
+    },
   ],
   "PATCH /admin/tokens/:token": [
     extendsByAnHour((token) => token.send("PATCH", `/admin/tokens/${token.name}`, "extend=1h")),

@@ -120,7 +120,7 @@ function checkUsable(state: TokenCluster): void {
     ({ name, type }) => `${name.toLowerCase()} ${type}`,
   );
   strictEqual(new Set(sets).size, sets.length, "two record sets have one name and type");
-  listTokenWarnings(state);
+  listTokenWarnings(RULES, state);
   assessTokenHealth(state, 0);
   for (const pair of buildInitialClusterValue(state)?.split(",") ?? [])
     strictEqual(/^[^=]+=http[^=]+$/.test(pair), true, pair);

@@ -14,6 +14,7 @@ import { ClientAddresses } from "#discovery/access/client-address.ts";
 import { OpenPolls, RateLimit, RequestSlots } from "#discovery/access/client-limits.ts";
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import { readServeOptions } from "#discovery/config/serve-flags.ts";
+import { formatZoneFile } from "#discovery/dns/zone-file.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
@@ -128,6 +129,7 @@ function createService(discovery: Discovery, logger: Logger): Service {
     logger,
     clients,
     metrics: new ServiceMetrics(discovery),
+    formatZoneFile,
     urls: new PublicUrls(undefined, clients, BASE_URL),
     rateLimit: new RateLimit(0),
     slots: new RequestSlots({ small: 2, medium: 2, large: 2 }),
@@ -206,6 +208,12 @@ async function operate(
     () =>
       http(`/members/m${random.below(4)}`, { method: "PUT", body: new URLSearchParams({ url: peerUrl }) }),
     () => http(`/members/m${random.below(4)}`, { method: "DELETE" }),
+    () => {
+      const drawMember = (): [string, string] => ["member", drawMemberValue(random, random.pick(PEER_URLS))];
+      const fields = Array.from({ length: random.below(4) }, drawMember);
+      fields.push(["client-scheme", random.pick(["", "http", "https", random.pick(ODD_TEXT)])]);
+      return http("/members", { method: "PUT", body: new URLSearchParams(fields) });
+    },
   ];
   const others = [
     () => putV2("/_config/size", size),
@@ -220,6 +228,10 @@ async function operate(
       await http(`/${id}?wait=true&waitIndex=${node?.createdIndex ?? 1}`);
       clearInterval(keepAlive);
     },
+    () =>
+      http(
+        `?zone=${encodeURIComponent(`etcd${random.chance(300) ? random.pick(ODD_TEXT) : ""}.example.com`)}`,
+      ),
     () => http("", { headers: { Accept: "text/html" } }),
     () =>
       kv.range(

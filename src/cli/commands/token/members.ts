@@ -1,19 +1,23 @@
-/** `quorate token set-member` and `remove-member`: edit the list of a DNS token. */
-import { defineCommand } from "#cli/support/command.ts";
+/** The commands of `quorate token` that edit the list of a DNS token, restore such a token, and print DNS records. */
+import { defineCommand, printNote } from "#cli/support/command.ts";
 import {
+  CLIENT_SCHEME_FLAG,
   createServiceClient,
   findReadableService,
   SERVICE_FLAGS,
+  SETTING_FLAGS,
   type ServiceValues,
 } from "#cli/support/service-flags.ts";
+import type { MemberList } from "#discovery-api/client/client-types.ts";
 import type { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
-import type { MemberChange } from "#discovery-api/messages/token-status.ts";
+import type { ListChange, MemberChange } from "#discovery-api/messages/token-status.ts";
 import { UsageError } from "#lib/errors.ts";
-import { boolean } from "#lib/flags/flags.ts";
+import { boolean, type FlagValues } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
-import { createAdminClient, print } from "./admin-client.ts";
+import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
 
 const FLAGS = { Output: { json: boolean("print JSON") }, ...SERVICE_FLAGS };
+const LIST_FLAGS = { ...SETTING_FLAGS, "client-scheme": CLIENT_SCHEME_FLAG };
 
 const SHARED_HELP = `The command only changes DNS, and prints the steps that go with it. For the whole procedure, see
 \`quorate docs discovery/dns-members\`.
@@ -67,6 +71,103 @@ ${SHARED_HELP}`,
   },
 });
 
+export const setMembers = defineCommand({
+  flags: { Settings: LIST_FLAGS, ...FLAGS },
+  help: `quorate token set-members: replace all members of a DNS token
+
+Usage: quorate token set-members HASH|TOKEN|URL NAME=PEER_URL... [FLAGS]
+
+Makes the token list exactly these members, and changes nothing if it already does. One run may remove
+one member at most, so that an incomplete list cannot cost the quorum. A setting stays as it is unless
+you give its flag, and an empty value restores its default. The domain cannot change.
+
+${SHARED_HELP}`,
+  examples: [
+    'quorate token set-members "$URL" infra0=http://10.0.1.10:2380 infra1=http://10.0.1.11:2380 infra2=http://10.0.1.12:2380 --client-scheme https',
+  ],
+  argumentWords: [],
+  argumentsMax: Number.POSITIVE_INFINITY,
+  async run(values, [token = "", ...members], { given }) {
+    const list = readMemberList(token, members, values, given);
+    const result = await chooseClient(token, values, given).setMembers(token, list);
+    for (const warning of result.warnings) printNote(`warning: ${warning}`);
+    printLines(values, result, formatListChange(result));
+    return 0;
+  },
+});
+
+export const restore = defineCommand({
+  flags: { Settings: LIST_FLAGS, ...COMMON_FLAGS },
+  help: `quorate token restore: put back a DNS token that was lost or deleted
+
+Usage: quorate token restore TOKEN|URL NAME=PEER_URL... [FLAGS]
+
+Creates the token again with these members, so that its cluster gets the same DNS names. Give the
+settings that it had, too. The command needs an admin key, and never replaces a live token.
+
+If the service has lost a token that was created with an idempotency key, its owner can get it back
+without you, by repeating that request. See \`quorate docs reference/protocol idempotency-keys\`.
+`,
+  examples: ['quorate token restore "$URL" infra0=http://10.0.1.10:2380 --access-key-file admin.key'],
+  argumentWords: [],
+  argumentsMax: Number.POSITIVE_INFINITY,
+  async run(values, [token = "", ...members], { given }) {
+    const list = readMemberList(token, members, values, given);
+    const restored = await createAdminClient(values, given).restore(token, list);
+    for (const warning of restored.warnings) printNote(`warning: ${warning}`);
+    const { ownerKey, ...details } = restored;
+    printLines(values, { ...details, owner_key: ownerKey }, [
+      `Token ${details.hash} restored: ${details.summary}`,
+      ...(details.domain === undefined ? [] : [`DNS domain: ${details.domain}`]),
+      ...(ownerKey === undefined ? [] : [`New owner key, shown only once: ${ownerKey}`]),
+    ]);
+    return 0;
+  },
+});
+
+export const zone = defineCommand({
+  flags: SERVICE_FLAGS,
+  help: `quorate token zone: print a token's DNS records, for another name server
+
+Usage: quorate token zone URL DOMAIN [FLAGS]
+
+Prints the SRV and address records below DOMAIN, as the lines of a zone file. The token must be
+complete. The service does not answer for DOMAIN, so import the records again after each change.
+`,
+  examples: ['quorate token zone "$URL" etcd.example.com > etcd.zone'],
+  argumentWords: [],
+  argumentsMax: 2,
+  async run(values, [url, domain]) {
+    if (!url || !domain)
+      throw new UsageError("expected the token's URL, and then a domain such as etcd.example.com");
+    process.stdout.write(await createServiceClient(values).zoneFile(url, domain));
+    return 0;
+  },
+});
+
+/** Only the flags that the user has given become settings, so that the others stay as they are. */
+function readMemberList(
+  token: string,
+  members: readonly string[],
+  values: FlagValues<typeof LIST_FLAGS>,
+  given: ReadonlySet<string>,
+): MemberList {
+  if (token === "" || members.length === 0)
+    throw new UsageError(
+      "expected the token's URL, and then NAME=PEER_URL for each member, such as infra0=http://10.0.1.10:2380",
+    );
+  const ifGiven = <T>(flag: keyof typeof LIST_FLAGS, value: T): T | undefined =>
+    given.has(flag) ? value : undefined;
+  return {
+    members,
+    label: ifGiven("label", values.label),
+    domain: values.domain || undefined,
+    clientPort: ifGiven("client-port", values.clientPort),
+    clientScheme: ifGiven("client-scheme", values.clientScheme),
+    srvName: ifGiven("srv-name", values.srvName),
+  };
+}
+
 /** An operator may have got the URL from a stranger, so a key only goes to `--server` or to the installed service. */
 function chooseClient(token: string, values: ServiceValues, given: ReadonlySet<string>): DiscoveryClient {
   if (given.has("server")) return createServiceClient(values);
@@ -81,9 +182,28 @@ function chooseClient(token: string, values: ServiceValues, given: ReadonlySet<s
 }
 
 function printChange(output: { readonly json: boolean }, result: MemberChange): void {
-  const lines = [
-    `Member ${result.name} ${result.change}: ${result.published_url}`,
-    ...result.steps.map((step, at) => `  ${at + 1}. ${step}`),
-  ];
+  printLines(output, result, formatMemberChange(result));
+}
+
+function printLines(output: { readonly json: boolean }, result: unknown, lines: readonly string[]): void {
   print(output, result, lines.map(toPrintable).join("\n"));
+}
+
+function formatMemberChange({ name, change, published_url, steps }: MemberChange): string[] {
+  return [`Member ${name} ${change}: ${published_url}`, ...formatSteps(steps)];
+}
+
+function formatListChange({ changed, members, settings, steps }: ListChange): string[] {
+  if (!changed) return ["The token already has these members and settings"];
+  return [
+    ...members.flatMap(formatMemberChange),
+    ...settings.map(
+      ({ name, from = "the default", to = "the default" }) => `Setting ${name} changed from ${from} to ${to}`,
+    ),
+    ...(steps.length === 0 ? [] : ["For the whole cluster:", ...formatSteps(steps)]),
+  ];
+}
+
+function formatSteps(steps: readonly string[]): string[] {
+  return steps.map((step, at) => `  ${at + 1}. ${step}`);
 }

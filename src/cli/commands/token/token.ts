@@ -16,7 +16,7 @@ import { UsageError } from "#lib/errors.ts";
 import { boolean, integer, withoutVariable } from "#lib/flags/flags.ts";
 import { toPrintable } from "#lib/terminal/printable.ts";
 import { COMMON_FLAGS, createAdminClient, print } from "./admin-client.ts";
-import { removeMember, setMember } from "./members.ts";
+import { removeMember, restore, setMember, setMembers, zone } from "./members.ts";
 import { networks, purge } from "./storage.ts";
 import { formatTokenDetails, formatTokenList } from "./text.ts";
 
@@ -24,10 +24,10 @@ const HELP = `quorate token: list, show, edit, extend and delete discovery token
 
 Usage: quorate token COMMAND [FLAGS]
 
-These commands need an admin key, except that a join URL is enough for \`delete\`, and the owner of a
-DNS token can edit its members. On the server, run them with sudo, and they find the installed service
-and its admin key. From another machine, set --server, and set --access-key-file to a file with one
-of the service's admin keys.
+These commands need an admin key, except that a join URL is enough for \`delete\`, a token's URL is
+enough for \`zone\`, and the owner of a DNS token can edit its members. On the server, run them with
+sudo, and they find the installed service and its admin key. From another machine, set --server, and
+set --access-key-file to a file with one of the service's admin keys.
 
 To create a token, use \`quorate new\`. To change the size of a cluster, use \`quorate resize\`.
 `;
@@ -153,7 +153,10 @@ export const token = defineCommandGroup("token", HELP, {
   show,
   extend,
   "set-member": setMember,
+  "set-members": setMembers,
   "remove-member": removeMember,
+  zone,
+  restore,
   delete: remove,
   networks,
   purge,

@@ -24,7 +24,7 @@ import {
   listCurrentVoters,
 } from "#discovery/rules/signed/current-members.ts";
 import { getStoredDescriptor } from "#discovery/rules/signed/stored-messages.ts";
-import { listTokenWarnings, ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
+import { ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { formatProblem } from "#lib/errors.ts";
@@ -57,6 +57,7 @@ import { type CommandContext, formatQuorateCommand, isLocalService } from "./sta
 import { renderDate, renderTimeAgo } from "./time-text.ts";
 
 export interface ClusterPageData extends CommandContext {
+  readonly warnings: readonly string[];
   readonly cluster: TokenCluster;
   /** The relative path to the service's root. */
   readonly root: string;
@@ -297,9 +298,7 @@ function renderRefusal(
 function renderWarnings(view: ClusterPageData): Markup | "" {
   // Hide the warning about loopback URLs at a local service. Its users intend to use one machine, as the page's own
   // commands do.
-  const warnings = listTokenWarnings(view.cluster).filter(
-    (text) => !(isLocalService(view) && text.endsWith(ONE_MACHINE_ONLY)),
-  );
+  const warnings = view.warnings.filter((text) => !(isLocalService(view) && text.endsWith(ONE_MACHINE_ONLY)));
   if (warnings.length === 0) return "";
   const items = takeFitting(warnings, (warning) => warning).map(
     (warning) => html`<li>${formatMessageHtml(truncate(warning, TEXT_LENGTH_MAX))}</li>`,

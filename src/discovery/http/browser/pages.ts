@@ -3,6 +3,7 @@
 import { html, raw } from "hono/html";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { isSignedToken } from "#discovery/rules/signed/signed-only.ts";
+import { listTokenWarnings } from "#discovery/rules/warnings.ts";
 import type { Discovery } from "#discovery/service/service.ts";
 import type { MemberChange } from "#discovery-api/messages/token-status.ts";
 import { EnvironmentError } from "#lib/errors.ts";
@@ -143,6 +144,7 @@ export class BrowserPages {
       discoveryUrl: getDiscoveryUrl(cluster, base),
       isProtected: options.access.requireOwnerKey || cluster.ownerKeyHash !== undefined,
       defaultClientPort: options.dnsClientPort,
+      warnings: listTokenWarnings(discovery.rules, cluster),
       records: dns?.listRecords(cluster) ?? [],
       domain: dns?.getDomain(cluster),
       dnsAddress: dns?.addresses[0],

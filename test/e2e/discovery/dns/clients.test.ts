@@ -75,7 +75,7 @@ test("a token's client port overrides --dns-client-port and survives a restart",
   const questions = domains.flatMap((domain) => [`_etcd-client._tcp.${domain}`, "SRV"]);
   const ask = async (): Promise<string[]> =>
     lines(await lab.ok(binary, ["@127.0.0.1", "-p", port, "+short", ...questions]));
-  const expected = ["0 0 12379 a.example.", "0 0 4001 a.example."];
+  const expected = ["0 1 12379 a.example.", "0 1 4001 a.example."];
   expect(await ask()).toEqual(expected);
   await service.restart("SIGKILL");
   expect(await ask()).toEqual(expected);
@@ -92,7 +92,7 @@ test("a signed token answers under its SRV name and no other, and confd finds HT
   expect(await ask(`_etcd-server-ssl-blue._tcp.${domain}`)).toContain("status: NOERROR");
   expect(await ask(`_etcd-server-ssl-green._tcp.${domain}`)).toContain("status: NXDOMAIN");
   const secure = await service.fetchDomain(await service.newToken("size=1&member=a=https://a.example:2380"));
-  expect(await ask(`_etcd._tcp.${secure}`)).toContain("0 0 2379 a.example.");
+  expect(await ask(`_etcd._tcp.${secure}`)).toContain("0 1 2379 a.example.");
 });
 
 describe("dig", () => {
@@ -103,9 +103,9 @@ describe("dig", () => {
 
   test("prints the SRV example of etcd's documentation", async () => {
     expect(lines(await setting.ask("+noall", "+answer", "SRV", SRV))).toEqual([
-      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra0.example.com.",
-      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra1.example.com.",
-      "_etcd-server._tcp.example.com. 30 IN SRV 0 0 2380 infra2.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 1 2380 infra0.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 1 2380 infra1.example.com.",
+      "_etcd-server._tcp.example.com. 30 IN SRV 0 1 2380 infra2.example.com.",
     ]);
     expect(lines(await setting.ask("+noall", "+answer", "infra0.example.com"))).toEqual([
       "infra0.example.com. 30 IN A 10.0.1.10",

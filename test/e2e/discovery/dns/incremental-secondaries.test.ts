@@ -73,7 +73,7 @@ test.for(selectRows([bind], [knot]))(
     flags.push("--dns-client-port=4001");
     await service.restart("SIGTERM");
     await settle();
-    expect((await readZones(lab, `127.0.0.1:${port}`)).join()).toContain("0 0 4001");
+    expect((await readZones(lab, `127.0.0.1:${port}`)).join()).toContain("0 1 4001");
   },
 );
 

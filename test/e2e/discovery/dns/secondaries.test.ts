@@ -74,7 +74,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     };
     await Promise.all([catchUp(TOKENS, 0), catchUp(DOMAIN, 0)]);
     expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
-      [0, 1, 2].map((i) => `0 0 2380 infra${i}.${DOMAIN}.`),
+      [0, 1, 2].map((i) => `0 1 2380 infra${i}.${DOMAIN}.`),
     );
     // These are the names of --discovery-srv-name and of confd.
     for (const [name, target] of [
@@ -84,7 +84,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
       ["_etcdv3", 2379],
     ])
       expect(await queryDns(lab, digBinary, at, "SRV", `${name}._tcp.${DOMAIN}`)).toEqual(
-        [0, 1, 2].map((i) => `0 0 ${target} infra${i}.${DOMAIN}.`),
+        [0, 1, 2].map((i) => `0 1 ${target} infra${i}.${DOMAIN}.`),
       );
     expect(await queryDns(lab, digBinary, at, "A", `infra1.${DOMAIN}`)).toEqual(["10.0.1.11"]);
     expect(await queryDns(lab, digBinary, at, "SRV", srv)).toEqual([]);
@@ -109,7 +109,7 @@ describe.each([knot, bind])("$program as a secondary", (kind) => {
     await edit("DELETE", "infra1");
     await Promise.all([catchUp(TOKENS, beforeEdits), catchUp(DOMAIN, beforeEdits)]);
     expect(await queryDns(lab, digBinary, at, "SRV", `_etcd-server._tcp.${DOMAIN}`)).toEqual(
-      [0, 2, 3].map((i) => `0 0 2380 infra${i}.${DOMAIN}.`),
+      [0, 2, 3].map((i) => `0 1 2380 infra${i}.${DOMAIN}.`),
     );
     const addresses = [0, 1, 3].map((i) => queryDns(lab, digBinary, at, "A", `infra${i}.${DOMAIN}`));
     expect(await Promise.all(addresses)).toEqual([["10.0.1.20"], [], ["10.0.1.13"]]);

@@ -10,7 +10,7 @@ import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { serveHttp } from "#test/unit/cli/support/command.ts";
 import { runHere } from "#test/unit/cli/support/run-here.ts";
 import { openHarness } from "#test/unit/discovery/http/harness.ts";
-import { startService } from "#test/unit/discovery/support/start-service.ts";
+import { startService, writeSecretFile } from "#test/unit/discovery/support/start-service.ts";
 
 async function openService() {
   const adminKeyFile = join(createTemporaryFolder(), "key");
@@ -178,3 +178,57 @@ test.for(["an admin key", "a join URL"])(
     expect(await admin.list()).toEqual([]);
   },
 );
+
+test("new and set-members can be repeated, zone prints the records, and restore undoes a deletion", async () => {
+  const { adminFlags, url: server } = await startService(["--require-owner-key"]);
+  const run = (...args: string[]) => runHere([...args, ...adminFlags]);
+  const keyFile = writeSecretFile("5d1c9e07b3a84f62c07e91ab48d3f625");
+  const create = (member: string) =>
+    run("new", `--member=${member}`, "--client-scheme=https", `--idempotency-key-file=${keyFile}`);
+  const url = (await create("a=http://10.0.0.1:2380")).stdout.trim();
+  const moved = "a=http://10.0.0.9:2380";
+  expect(await create(moved)).toMatchObject({
+    stdout: `${url}\n`,
+    stderr: expect.stringContaining("was not changed"),
+  });
+
+  expect((await run("token", "set-members", url, moved, "--client-port=4001")).stdout).toMatch(
+    /^Member a moved: .*\n  1\. check `etcdctl member list`.*Setting client-port changed from the default to 4001\nFor the whole cluster:/s,
+  );
+  expect((await run("token", "set-members", url, moved)).stdout).toBe(
+    "The token already has these members and settings\n",
+  );
+  const printZone = async () => (await runHere(["token", "zone", url, "etcd.example.org"])).stdout;
+  expect(await printZone()).toContain(
+    "_etcd-client-ssl._tcp.etcd.example.org. 30 IN SRV 0 1 4001 a.etcd.example.org.\n",
+  );
+  await run("token", "set-members", url, moved, "--client-port=0", "--client-scheme=");
+  const zone = await printZone();
+  expect(zone).toContain("_etcd-client._tcp.etcd.example.org. 30 IN SRV 0 1 2379 a.etcd.example.org.\n");
+
+  await run("token", "delete", url, "--yes");
+  const [, ownerKey = ""] =
+    /shown only once: (\w+)/.exec((await run("token", "restore", url, moved)).stdout) ?? [];
+  expect(await printZone()).toBe(zone);
+  const asOwner = [`--server=${server}`, `--access-key-file=${writeSecretFile(ownerKey)}`];
+  expect((await runHere(["token", "set-members", url, moved, ...asOwner])).code).toBe(0);
+});
+
+test.for(["$INCLUDE /etc/passwd\n", "example.org. 30 IN NS evil.test.\n", '{"action":"get"}', ""])(
+  "token zone prints nothing if the service responds with %j",
+  async (body) => {
+    const service = await serveHttp((_request, response) => response.end(body));
+    onTestFinished(service.close);
+    const result = await runHere(["token", "zone", `${service.url}/${"a".repeat(32)}`, "example.org"]);
+    expect(result).toMatchObject({
+      code: 1,
+      stdout: "",
+      stderr: expect.stringContaining("sent no DNS records"),
+    });
+  },
+);
+
+test("new --signed rejects --client-scheme, which the cluster's reports would override", async () => {
+  const result = await runHere(["new", "--signed", "--client-scheme=https"]);
+  expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining("takes no client scheme") });
+});

@@ -98,7 +98,7 @@ describe("a cluster's records, for any registrations,", () => {
     );
   });
 
-  test("have an address for every generated SRV target, and for no other name", () => {
+  test("have an address for every generated SRV target, and for no other name than client.DOMAIN", () => {
     fc.assert(
       fc.property(cluster, labels, (given, style) => {
         const sets = buildClusterRecords(toPublishedCluster(given), { ...site, labels: style });
@@ -113,7 +113,7 @@ describe("a cluster's records, for any registrations,", () => {
           (target) => target.endsWith(".t.zone") && !advertised.some((urls) => urls.includes(`/${target}:`)),
         );
         for (const target of ours) expect(owners).toContain(target);
-        for (const owner of owners) expect(targets).toContain(owner);
+        for (const owner of owners) expect([...targets, "client.t.zone"]).toContain(owner);
       }),
       { numRuns: 2000 },
     );
@@ -122,8 +122,10 @@ describe("a cluster's records, for any registrations,", () => {
   test("all have a short TTL until the token is complete, and a long one afterwards", () => {
     fc.assert(
       fc.property(cluster, (given) => {
-        const ttls = new Set(buildClusterRecords(toPublishedCluster(given), site).map((set) => set.ttl));
-        expect([...ttls]).toEqual([given.sealedIndex === undefined ? 2 : 300]);
+        for (const { name, ttl } of buildClusterRecords(toPublishedCluster(given), site)) {
+          const longTtl = name === "client.t.zone" ? 30 : 300;
+          expect(ttl).toBe(given.sealedIndex === undefined ? 2 : longTtl);
+        }
       }),
     );
   });
@@ -138,6 +140,7 @@ test("a cluster whose domain is too long for SRV names keeps the records that fi
   expect(sets.map((set) => [set.type, set.name.length])).toEqual([
     ["TXT", 243],
     ["A", 246],
+    ["A", 250],
   ]);
   expect(listClusterNames(origin)).toEqual([origin]);
 });

@@ -395,7 +395,7 @@ describe("the work for a question is bounded", () => {
     await expect.poll(() => nextTurn.mock.calls.length).toBe(3);
     expect(responder.stats.bytes).toBe(0);
     turn.resolve();
-    for (const reply of await Promise.all(replies)) expect(formatReply(reply)).toContain("SRV 0 0 2380");
+    for (const reply of await Promise.all(replies)) expect(formatReply(reply)).toContain("SRV 0 1 2380");
     expect(put).toHaveBeenCalledOnce();
   });
 });

@@ -91,11 +91,13 @@ test("an AXFR has the SOA first and last, and every record between", async () =>
     "_etcdv3._tcp.example.com SRV 2379 infra1.example.com",
     'infra0.example.com A "10.0.1.10"',
     'infra1.example.com A "10.0.1.11"',
+    'client.example.com A "10.0.1.10"',
+    'client.example.com A "10.0.1.11"',
     "example.com SOA 4",
   ]);
   expect(transfers.completed).toEqual({ axfr: 1, ixfr: 0 });
   expect(log).toMatchObject([
-    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, type: "axfr", serial: 4, records: 15 },
+    { msg: "transferred a zone", zone: "example.com", to: SECONDARY, type: "axfr", serial: 4, records: 17 },
   ]);
 });
 
@@ -308,7 +310,7 @@ describe("on IXFR,", () => {
   ])("a client with %s gets the whole zone", async (_name, query) => {
     const { registry, transfers } = primary();
     registry.createExample(TOKEN, 2, "example.com");
-    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(15);
+    expect(decodeRecords(await collectTransfer(transfers.answer(query, SECONDARY)))).toHaveLength(17);
   });
 
   test("an SOA that is cut off before its serial makes the query malformed", () => {

@@ -11,6 +11,7 @@ import { OpenPolls, RateLimit, RequestSlots } from "#discovery/access/client-lim
 import { PublicUrls } from "#discovery/access/public-url.ts";
 import type { MemoryPlan } from "#discovery/config/memory-plan.ts";
 import { readServeOptions, type ServeOptions } from "#discovery/config/serve-flags.ts";
+import { formatZoneFile } from "#discovery/dns/zone-file.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App, HttpServices } from "#discovery/http/context.ts";
 import type { Registry } from "#discovery/registry/registry.ts";
@@ -106,7 +107,8 @@ export async function openHarness(options: HarnessOptions = {}): Promise<Harness
     urls,
     rateLimit,
     polls,
-    dns: getDomain && { addresses: [], listRecords: () => [], getDomain },
+    dns: getDomain && { addresses: [], listRecords: () => [], getClientName: () => undefined, getDomain },
+    formatZoneFile,
   };
   const app = createApp({ ...services, ...options.console });
   const grpcMethods = createV3Methods(services);

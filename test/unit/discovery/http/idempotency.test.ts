@@ -58,7 +58,7 @@ test.each([
 // quorate 0.6.0 computed these values. Never update them, because stored tokens depend on them.
 test.each([
   ["", "c9f2fe390c815ebf"],
-  ["size=&label=&client-port=&srv-name=&member=", "c9f2fe390c815ebf"],
+  ["size=&label=&client-port=&client-scheme=&srv-name=", "c9f2fe390c815ebf"],
   ["size=5&label=Blue&client-port=04001", "d427260a00934426"],
   ["domain=Infra.Example.COM.&srv-name=Main", "5e2ebb6b4d473704"],
   ["domain=infra.example.com&srv-name=main", "a8d006b335fc2585"],

@@ -64,6 +64,7 @@ test.for(["", "&domain=e.example.com"])("the records of a DNS token follow its e
     "SRV 30 a.D:2380 b.D:2380",
     "a.D 30 10.0.0.1",
     "b.D 30 10.0.0.2",
+    "client.D 30 10.0.0.1,10.0.0.2",
   ]);
   expect((await edit("Infra-C", "http://[2001:db8::3]:2380")).status).toBe(201);
   expect((await edit("d", "http://d.elsewhere.test:2380")).status).toBe(201);
@@ -83,7 +84,7 @@ test("the response to each edit names its etcdctl step, and a repeated edit chan
     return `${change}: ${steps.join("; ").replaceAll(domain, "D")}`;
   };
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toMatch(
-    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`/,
+    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`.* shows IP addresses, use http:\/\/10\.0\.0\.3:2380 /,
   );
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toBe("unchanged: ");
   expect(await describeEdit("c", "http://10.0.0.4:2380")).toContain(
@@ -143,12 +144,16 @@ test.for([
   ["c", `http://${"x.".repeat(32)}test:2380`, "cannot be published"],
   ["c", "http://e.example.com:2380", "would have no address"],
   ["c", "http://c.E.example.com.:2380", "would have no address"],
-] as const)("neither /new nor an edit accepts the member %s=%s", async ([name, url, message]) => {
+  ["c", "http://c.dc1.e.example.com:2380", "would have no address"],
+  ["Client", "http://10.0.0.3:2380", "is reserved"],
+] as const)("neither /new nor any edit accepts the member %s=%s", async ([name, url, message]) => {
   const query = `${TWO}&domain=e.example.com`;
-  const { app, edit, read } = await openToken(query);
+  const { app, path, edit, read } = await openToken(query);
   const before = await read();
-  const creation = await app.request(`/new?${query}&member=${encodeURIComponent(`${name}=${url}`)}`);
-  for (const response of [creation, await edit(name, url)])
+  const list = `${query}&member=${encodeURIComponent(`${name}=${url}`)}`;
+  const creation = await app.request(`/new?${list}`);
+  const replacement = await app.request(`${path}/members?${list}`, { method: "PUT" });
+  for (const response of [creation, replacement, await edit(name, url)])
     expect([response.status, await response.text()]).toEqual([400, expect.stringContaining(message)]);
   expect(await read()).toEqual(before);
 });
@@ -158,6 +163,7 @@ test.for([
   ["x", undefined, 404, 'no member named "x"; its members are a'],
   ["a", "", 400, 'url is ""; give the member'],
   ["a", "http://a.DOMAIN:2380", 400, "in this token's own domain"],
+  ["a", "http://a.dc1.DOMAIN:2380", 400, "in this token's own domain"],
   ["a", "http://a.elsewhere.test:2380", 400, "cannot move to the host name"],
   ["b", "http://10.0.0.2:2380", 403, "--max-size"],
 ] as const)("the edit %s=%s of a single member changes nothing", async ([name, url, status, message]) => {
@@ -280,6 +286,7 @@ describe("a token of version 0.5", () => {
       "SRV 30 8e9e05c5.D:2380 b.D:2380",
       "8e9e05c5.D 30 10.0.0.9",
       "b.D 30 10.0.0.2",
+      "client.D 30 10.0.0.9,10.0.0.2",
     ]);
     expect(() => edit(old, "8E9E05C5", "http://10.0.0.3:2380")).toThrow('taken by member "my_node"');
   });

@@ -107,6 +107,12 @@ test("every described operation succeeds as described, and reads exactly its des
   }
   for (const line of ["GET /{token}?status", "GET /admin/tokens/{token}", "DELETE /{token}/members/{name}"])
     await send(200, line, listed);
+  const list = "member=a=http://10.0.0.6:2380&member=c=http://10.0.0.5:2380&client-scheme=https";
+  await send(200, `PUT /{token}/members?${list}`, listed);
+  await send(200, "PUT /{token}/members", listed, { body: new URLSearchParams(list) });
+  await send(200, "GET /{token}?zone=etcd.example.org", listed);
+  await send(201, `PUT /admin/tokens/{token}?${list}`, { token: "a".repeat(32) });
+  await send(409, "PUT /admin/tokens/{token}", listed, { body: new URLSearchParams(list) });
   await send(200, "PUT /new", {}, { headers: { "Idempotency-Key": "5d1c9e07b3a84f62c07e91ab48d3f625" } });
   const token = (await send(200, "POST /new", {}, { body: form({ size: "2", label: "a" }) })).slice(-32);
   const values = { token, path: "discovery/mine", member: "1a" };

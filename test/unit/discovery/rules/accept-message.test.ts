@@ -209,9 +209,9 @@ test("the warnings of a running cluster follow its report, and do not mistake un
   const token = new SignedToken();
   const members = [member(1), member(2, { name: "" }), member(3, { name: "" })];
   token.send(report(NOW, 1, { members, domain: "example.com" }));
-  expect(listTokenWarnings(token.cluster)).toEqual([]);
+  expect(listTokenWarnings(rules(), token.cluster)).toEqual([]);
   token.send({ ...reportWithHealth(NOW, 2, { healingFault: "the fault" }), size: 4 });
-  expect(listTokenWarnings(token.cluster)).toEqual(
+  expect(listTokenWarnings(rules(), token.cluster)).toEqual(
     ["the fault", "4 members"].map((text) => expect.stringContaining(text) as string),
   );
 });

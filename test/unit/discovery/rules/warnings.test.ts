@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberId, Token, TokenCluster } from "#discovery/rules/cluster.ts";
 import { listTokenWarnings } from "#discovery/rules/warnings.ts";
-import { newCluster, newCompleteCluster, request, withRegistrations } from "../support/make.ts";
+import { newCluster, newCompleteCluster, request, rules, withRegistrations } from "../support/make.ts";
 
 function buildCluster(values: readonly string[], size = 3): TokenCluster {
   return withRegistrations(
@@ -12,9 +12,9 @@ function buildCluster(values: readonly string[], size = 3): TokenCluster {
 }
 
 test("a sound cluster of 3, 5 or 7 members has no warnings", () => {
-  expect(listTokenWarnings(newCompleteCluster(3))).toEqual([]);
-  expect(listTokenWarnings(newCompleteCluster(5))).toEqual([]);
-  expect(listTokenWarnings(newCompleteCluster(7))).toEqual([]);
+  expect(listTokenWarnings(rules(), newCompleteCluster(3))).toEqual([]);
+  expect(listTokenWarnings(rules(), newCompleteCluster(5))).toEqual([]);
+  expect(listTokenWarnings(rules(), newCompleteCluster(7))).toEqual([]);
 });
 
 describe("a cluster size", () => {
@@ -24,7 +24,7 @@ describe("a cluster size", () => {
     [4, "4 members tolerate 1 failure, the same as 3; use 3 or 5"],
     [9, "wait for 5 of them"],
   ])("of %d gets a warning", (size, warning) => {
-    const warnings = listTokenWarnings(newCluster(size));
+    const warnings = listTokenWarnings(rules(), newCluster(size));
     expect(warnings).toHaveLength(1);
     expect(warnings[0]).toContain(warning);
   });
@@ -51,7 +51,7 @@ describe("warnings about members", () => {
     ["the default name", ["default=http://a.example:1"], ['named "default"']],
     ["white space in a name", ["a b=http://a.example:1"], ["white space"]],
   ])("report %s", (_what, values, expectedWarnings) => {
-    const warnings = listTokenWarnings(buildCluster(values));
+    const warnings = listTokenWarnings(rules(), buildCluster(values));
     expect(warnings).toHaveLength(expectedWarnings.length);
     for (const [at, warning] of expectedWarnings.entries()) expect(warnings[at]).toContain(warning);
   });
@@ -63,37 +63,37 @@ describe("warnings about members", () => {
     [["a=http://8.8.8.8:1"], '"a" advertises public addresses'],
     [["a=http://169.254.1.1:1", "b=http://169.254.1.2:1"], '"a", "b" advertise link-local'],
   ])("use the right singular or plural for %j", (values, warning) => {
-    expect(listTokenWarnings(buildCluster(values))[0]).toContain(warning);
+    expect(listTokenWarnings(rules(), buildCluster(values))[0]).toContain(warning);
   });
 
   test("report ids that do not match the other members' discovery URL", () => {
     const one = withRegistrations(newCluster(3), request(1), request(2, { id: "beef" as MemberId }));
-    expect(listTokenWarnings(one)).toEqual([
+    expect(listTokenWarnings(rules(), one)).toEqual([
       expect.stringMatching(/^the id of "m2" does not match .* unless it was .*, that member was started/),
     ]);
     const two = withRegistrations(one, request(3, { id: "beef2" as MemberId }));
-    expect(listTokenWarnings(two)).toEqual([
+    expect(listTokenWarnings(rules(), two)).toEqual([
       expect.stringMatching(/^the ids of "m2", "m3" do not match .* unless they were .*, those members were/),
     ]);
   });
 
   test("stop mentioning certificates once all members have registered", () => {
     const values = [1, 2, 3].map((n) => `m${n}=https://10.0.0.${n}:2380`);
-    expect(listTokenWarnings(buildCluster(values.slice(0, 2)))).toEqual([
+    expect(listTokenWarnings(rules(), buildCluster(values.slice(0, 2)))).toEqual([
       expect.stringContaining("peer certificate"),
     ]);
-    expect(listTokenWarnings(buildCluster(values))).toEqual([]);
+    expect(listTokenWarnings(rules(), buildCluster(values))).toEqual([]);
   });
 
   test("ignore proxies", () => {
     const cluster = withRegistrations(newCompleteCluster(3), request(4, { value: "M1=https://8.8.8.8:1" }));
-    expect(listTokenWarnings(cluster)).toEqual([]);
+    expect(listTokenWarnings(rules(), cluster)).toEqual([]);
   });
 });
 
 test("a token that has no DNS name gets a warning", () => {
   const cluster = { ...newCluster(3), isCustom: true, token: "discovery/A" as Token };
-  expect(listTokenWarnings(cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
+  expect(listTokenWarnings(rules(), cluster)).toEqual([expect.stringContaining("no name in the DNS")]);
 });
 
 test("a member name that is not a valid host label below the cluster's domain gets a warning", () => {
@@ -101,12 +101,30 @@ test("a member name that is not a valid host label below the cluster's domain ge
     newCluster(3, { settings: { domain: "example.com" } }),
     request(1, { value: "infra_1=http://10.0.0.1:2380" }),
   );
-  expect(listTokenWarnings(one)).toEqual([
+  expect(listTokenWarnings(rules(), one)).toEqual([
     '"infra_1" cannot be a host name below example.com: its address record uses its member ID',
   ]);
   expect(
-    listTokenWarnings(withRegistrations(one, request(2, { value: "infra_2=http://10.0.0.2:2380" }))),
+    listTokenWarnings(rules(), withRegistrations(one, request(2, { value: "infra_2=http://10.0.0.2:2380" }))),
   ).toEqual([
     '"infra_1", "infra_2" cannot be host names below example.com: their address records use their member IDs',
   ]);
+});
+
+test.for([
+  ["db1.example.com", true],
+  ["m.dns0123.zone.test", true],
+  ["ns.zone.test", false],
+  ["db1.example.org", false],
+])("a member at %s gets a warning that the service may deny its name: %s", ([host, isWarned]) => {
+  const served = {
+    ...rules(),
+    zones: ["zone.test", "example.com"],
+    reservedNames: new Set(["ns.zone.test"]),
+  };
+  const warnings = listTokenWarnings(
+    served,
+    withRegistrations(newCluster(3), request(1, { value: `a=http://${host}:2380` })),
+  );
+  expect(warnings.join().includes(`own zones, such as ${host}`)).toBe(isWarned);
 });

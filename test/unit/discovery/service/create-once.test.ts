@@ -3,14 +3,16 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Registry } from "#discovery/registry/registry.ts";
 import { estimateStoredBytes } from "#discovery/rules/footprint.ts";
 import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
-import { createDiscovery } from "#discovery/service/service.ts";
+import { createDiscovery, type Discovery } from "#discovery/service/service.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { openTestRegistry, STORE } from "#test/support/test-store.ts";
-import { awaitRejection, HOUR_MS, NOW } from "../support/make.ts";
+import { awaitRejection, HOUR_MS, listMembers, NOW } from "../support/make.ts";
 
 const KEY = "5d1c9e07b3a84f62c07e91ab48d3f625";
 const PLAIN = { size: 3 };
 const REQUEST = { ...PLAIN, ...deriveIdempotency(KEY, PLAIN).hashes };
+const LISTED = { size: 2, members: listMembers(1, 2) };
+const { hashes, token: DERIVED } = deriveIdempotency(KEY, LISTED);
 
 function setUp() {
   const folder = createTemporaryFolder();
@@ -38,6 +40,10 @@ test("the hashes of an idempotency key never change, because stored tokens depen
     hashes: { idempotencyHash: "3157037a003f75eb0d5b9c366d3fbb5d", parametersHash: "b89ba1c9c7d76bd1" },
     ownerKey: "ea1a19889797769aa4b2fd5635362cb917f46dd48eed0cc7",
   });
+});
+
+test("the DNS token of an idempotency key never changes, because running clusters depend on its domain", () => {
+  expect(deriveIdempotency(KEY, LISTED, "team").token).toBe("263b55d6f78196211cddc2ef6c26e228");
 });
 
 test("an idempotency key finds its token, and later its tombstone, after a restart", async () => {
@@ -72,6 +78,41 @@ test("front ends that race with one idempotency key create one token", async ({ 
   expect(new Set(results.map(({ cluster }) => cluster.token)).size).toBe(1);
   expect(results.filter(({ created }) => created)).toHaveLength(1);
 });
+
+test("requests that race with one key and different lists all get the same DNS token", async () => {
+  const { open } = setUp();
+  const frontEnds = STORE === "etcd" ? [await open(), await open(), await open()] : [await open()];
+  for (let round = 0; round < 4; round++) {
+    const create = (discovery: Discovery, n: number) => {
+      const request = { size: 1, members: listMembers(n) };
+      const { hashes: own, token } = deriveIdempotency(`${KEY}${round}`, request);
+      return discovery.createOnce({ ...request, ...own }, token);
+    };
+    const results = await Promise.all(frontEnds.flatMap((each) => [1, 2, 3, 4].map((n) => create(each, n))));
+    const [created, ...others] = results.filter((result) => result.created);
+    expect(others).toEqual([]);
+    for (const { cluster } of results) expect(cluster).toEqual(created?.cluster);
+  }
+});
+
+test.for([
+  ["has been swept", 10],
+  ["is still stored", 0],
+] as const)(
+  "a deleted DNS token can be created again once its tombstone has ended and %s",
+  async ([, gcIntervalMs]) => {
+    const { open, clock, registries } = setUp();
+    const discovery = await open(gcIntervalMs);
+    const create = () => discovery.createOnce({ ...LISTED, ...hashes }, DERIVED);
+    const findToken = () => registries[0]?.findTokenByIdempotencyHash(hashes.idempotencyHash ?? "");
+    await discovery.deleteToken((await create()).cluster.token);
+    expect((await awaitRejection(create())).code).toBe("idempotency_key_spent");
+    clock.now += 2 * HOUR_MS;
+    await expect.poll(findToken, { interval: 5 }).toBe(gcIntervalMs > 0 ? undefined : DERIVED);
+    expect(await create()).toMatchObject({ cluster: { token: DERIVED }, created: true });
+    expect(await findToken()).toBe(DERIVED);
+  },
+);
 
 test("a token's size includes the hashes of its idempotency key", async () => {
   const discovery = await setUp().open();

@@ -72,6 +72,10 @@ export class ObservedToken {
     this.name = new URL(await response.text()).pathname.slice(1);
   }
 
+  async restore(query: string): Promise<void> {
+    await this.send("PUT", `/admin/tokens/${this.name}?${query}`, this.#settings);
+  }
+
   /** Sends a form with the admin key. */
   send(method: string, path: string, fields?: Fields): Promise<Response> {
     const body = fields === undefined ? null : new URLSearchParams(fields);

@@ -8,6 +8,7 @@ export const SAMPLE_SETTINGS: AllSettings = {
   label: "blue",
   domain: "blue.example.com",
   clientPort: 4001,
+  clientScheme: "https",
   srvName: "main",
 };
 
@@ -16,5 +17,6 @@ export const OTHER_SETTINGS: AllSettings = {
   label: "green",
   domain: "green.example.com",
   clientPort: 4002,
+  clientScheme: "http",
   srvName: "events",
 };

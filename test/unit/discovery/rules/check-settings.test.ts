@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkLabel, checkSrvName } from "#discovery/rules/label.ts";
+import { checkLabel, checkSrvName } from "#discovery/rules/check-settings.ts";
 import { catchRejection } from "../support/make.ts";
 
 test("a label may have 63 characters, and an empty one means none", () => {

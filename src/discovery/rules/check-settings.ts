@@ -1,8 +1,31 @@
-/** The syntax of token labels and key names, which appear unquoted in tables, and of SRV names. Pure. */
+/** Checks a token's settings. Key names have the same syntax as labels, because both appear unquoted in tables. Pure. */
 import { truncate } from "#lib/truncate.ts";
+import { checkDomain, normalizeDomain } from "./domain-name.ts";
 import { rejectRequest } from "./rejection.ts";
+import type { Rules } from "./rule-inputs.ts";
+import type { TokenSettings } from "./settings.ts";
 
 export const LABEL_SYNTAX = "up to 63 letters, digits and . _ / -, starting with a letter or digit";
+
+/**
+ * Applies the rules that only concern new values, and returns the settings as they are stored: DNS names are in lower
+ * case, without a trailing dot. A setting whose schema says everything needs no line here.
+ * @throws RefusedError bad_domain, domain_not_allowed, bad_srv_name, bad_label.
+ */
+export function checkSettings({ allowedDomains }: Rules, given: TokenSettings): TokenSettings {
+  const { domain, srvName, label } = given;
+  return {
+    ...given,
+    domain: domain === undefined ? undefined : checkDomain(allowedDomains, domain),
+    srvName: srvName ? checkSrvName(srvName) : undefined,
+    label: checkLabel(label),
+  };
+}
+
+/** Whether a request's `domain`, in any spelling, is the stored one. */
+export function isSameDomain(stored: TokenSettings, { domain }: TokenSettings): boolean {
+  return stored.domain === (domain && (normalizeDomain(domain) ?? domain));
+}
 
 /** A label has 1 to 63 letters, digits or any of `_./-`, and starts with a letter or digit. */
 export function isLabel(text: string): boolean {

@@ -1,0 +1,110 @@
+/** Builds the parameters of `DiscoveryClient`'s requests, and checks the responses before they are believed. */
+import {
+  IDEMPOTENCY_HEADER,
+  IDEMPOTENCY_KEY,
+  IDEMPOTENCY_KEY_FORM,
+} from "#discovery-api/messages/protocol.ts";
+import type { ErrorCode } from "#lib/error-codes.ts";
+import { RefusedError, UsageError } from "#lib/errors.ts";
+import { getSettingName } from "#lib/flags/setting-name.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { matchesSchema, type Schema } from "#lib/schema.ts";
+import type { HttpResponse } from "#net/client/http-client.ts";
+import type { NewToken } from "../client-types.ts";
+import { excerpt } from "./excerpt.ts";
+import { type ServiceQuery, toServiceError } from "./token-service.ts";
+
+/** The text goes into somebody's zone, so it must have no directive such as `$INCLUDE`, and no other type of record. */
+const ZONE_FILE_LINE = /^[\w.-]+\. \d+ IN (?:SRV \d+ \d+ \d+ [\w.-]+\.|A [\d.]+|AAAA [\da-f:.]+)$/;
+
+export const getServerSettingName = (): string => getSettingName("--server", "the server's URL");
+
+/** Returns the members and the settings as the parameters of `/new`. */
+export function toTokenQuery(token: Omit<NewToken, "size">): ServiceQuery {
+  return {
+    member: token.members,
+    label: token.label,
+    domain: token.domain,
+    "client-port": token.clientPort === 0 ? "" : token.clientPort,
+    "client-scheme": token.clientScheme,
+    "srv-name": token.srvName,
+  };
+}
+
+export function buildIdempotencyHeader({ idempotencyKey: key, signed }: NewToken): Record<string, string> {
+  if (key === undefined) return {};
+  if (signed)
+    throw new UsageError(
+      "a signed token takes no idempotency key, because the service cannot repeat its secret",
+      { advice: "save the join URL instead" },
+    );
+  if (!IDEMPOTENCY_KEY.test(key))
+    throw new UsageError(`the idempotency key has ${key.length} characters`, {
+      advice: `expected ${IDEMPOTENCY_KEY_FORM}`,
+    });
+  return { [IDEMPOTENCY_HEADER]: key };
+}
+
+/** @param code Replaces the code of the error for a rejection. */
+export function parseAdminResponse<T>(
+  server: string,
+  response: HttpResponse,
+  schema: Schema<T>,
+  code?: ErrorCode,
+): T {
+  const { status, headers, body } = response;
+  const result = parseJsonObject(body);
+  if (status < 300 && matchesSchema(schema, result)) return result;
+  if (status >= 300 && status < 400)
+    throw new RefusedError(
+      "not_a_service",
+      `${server} responds with a redirect${excerpt(headers["location"] ?? "")}`,
+      {
+        advice: `redirects are not followed with an admin key, so set ${getServerSettingName()} to the service's own URL`,
+      },
+    );
+  if (status >= 500 || (status >= 400 && headers["content-type"]?.startsWith("text/plain")))
+    throw toServiceError(response, undefined, code);
+  throw new RefusedError("not_a_service", `${server} has no admin API (status ${status})`, {
+    advice: `check ${getServerSettingName()} and the service's version`,
+  });
+}
+
+export function parseEditResponse<T>(
+  server: string,
+  response: HttpResponse,
+  schema: Schema<T>,
+  hasKey: boolean,
+): T {
+  const { status, body } = response;
+  const result = parseJsonObject(body);
+  if (status < 300 && matchesSchema(schema, result)) return result;
+  if (status === 401 && !hasKey)
+    throw new RefusedError(
+      "key_required",
+      "this edit needs the owner key that came with the token, or an admin key",
+      { advice: `pass it with ${getSettingName("--access-key-file", "the option key")}` },
+    );
+  if (status >= 500 || (status >= 400 && result === undefined)) throw toServiceError(response);
+  throw new RefusedError("not_a_service", `${server} cannot edit this token (status ${status})`, {
+    advice: "check that it is a DNS token, and that the service runs quorate 0.7 or newer",
+  });
+}
+
+export function parseZoneFile(response: HttpResponse): string {
+  const { status, body } = response;
+  if (
+    status === 200 &&
+    body
+      .replace(/\n$/, "")
+      .split("\n")
+      .every((line) => ZONE_FILE_LINE.test(line))
+  )
+    return body;
+  // An older service ignores the parameter, and responds with etcd's JSON.
+  if (status >= 500 || (status >= 400 && parseJsonObject(body) === undefined))
+    throw toServiceError(response, undefined, status === 404 ? "token_unknown" : undefined);
+  throw new RefusedError("not_a_service", `the service sent no DNS records (status ${status})`, {
+    advice: "check the URL, and that the service runs quorate 0.7 or newer",
+  });
+}

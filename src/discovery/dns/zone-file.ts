@@ -1,0 +1,52 @@
+/**
+ * Prints a cluster's records as a zone file (RFC 1035 §5.1), for people who keep them at another name server. The names
+ * are absolute and every line has its TTL, so the text means the same in any zone and any importer.
+ */
+import { truncate } from "#lib/truncate.ts";
+import { isSealed, type TokenCluster } from "../rules/cluster.ts";
+import { computeHashedLabel } from "../rules/dns-label.ts";
+import { type RRset, toPublishedCluster } from "../rules/dns-records.ts";
+import { DOMAIN_LENGTH_MAX, normalizeDomain } from "../rules/domain-name.ts";
+import { rejectRequest } from "../rules/rejection.ts";
+import { buildClusterRecords } from "./cluster-records.ts";
+
+/**
+ * Returns the SRV and address records below a domain of the client's choice, one per line.
+ * @param clientPort The default for a token without a client port.
+ * @throws RefusedError bad_domain, not_complete.
+ */
+export function formatZoneFile(cluster: TokenCluster, domain: string, clientPort: number): string {
+  const origin = normalizeDomain(domain);
+  if (origin === undefined)
+    rejectRequest("bad_domain", `zone is ${JSON.stringify(truncate(domain, 80))}`, {
+      advice: "expected the domain that members will get as --discovery-srv, such as etcd.example.com",
+    });
+  if (!isSealed(cluster))
+    rejectRequest(
+      "not_complete",
+      "some members have not registered yet, so the records would describe a smaller cluster",
+      {
+        advice: "wait until ?status says that the token is complete",
+      },
+    );
+  // Below the token's generated domain, the members keep the host names that they have there.
+  const labels = origin.split(".")[0] === computeHashedLabel(cluster.token) ? "id" : "name";
+  const buildRecords = (below: string): readonly RRset[] =>
+    buildClusterRecords(toPublishedCluster(cluster), { origin: below, labels, taken: new Set(), clientPort });
+  // A record whose name is too long would be left out, so the names are measured below an origin of one letter.
+  const prefixLength = Math.max(...buildRecords("x").map(({ name }) => name.length - 1));
+  if (prefixLength + origin.length > DOMAIN_LENGTH_MAX)
+    rejectRequest("bad_domain", `the names below ${origin} would be longer than DNS allows`, {
+      advice: `choose a domain of at most ${DOMAIN_LENGTH_MAX - prefixLength} characters`,
+    });
+  return buildRecords(origin)
+    .flatMap((set) => formatValues(set).map((value) => `${set.name}. ${set.ttl} IN ${set.type} ${value}\n`))
+    .join("");
+}
+
+/** The TXT record is left out, because it describes the token, and the origin may have TXT records of its own. */
+function formatValues(set: RRset): readonly string[] {
+  if (set.type === "SRV")
+    return set.data.map(({ priority, weight, port, target }) => `${priority} ${weight} ${port} ${target}.`);
+  return set.type === "A" || set.type === "AAAA" ? set.data : [];
+}
