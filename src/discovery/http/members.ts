@@ -58,14 +58,14 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
         return pages.serveEditResult(c, toV2Rejection(services, c, error));
       }
     })
-    .put("/", async (c) => respond(await replaceList(services, c)))
+    .put("/", async (c) => respond(c, await replaceList(services, c)))
     .all(allowOnly("PUT, POST"))
     .on(["PUT", "DELETE"], "/:name", async (c) => {
       requireDecodedPath(c);
       const name = c.req.param("name");
       const peerUrl = c.req.method === "PUT" ? parseUrl(getAllParameters(c)) : undefined;
       const result = await applyEdit(services, c, c.get("credentials"), { name, peerUrl });
-      return respond(result, result.change === "added" ? 201 : 200);
+      return respond(c, result, result.change === "added" ? 201 : 200);
     })
     .all(allowOnly("PUT, DELETE"));
 }
@@ -128,9 +128,11 @@ async function admitOwner(
   return access.authenticateOwner(credentials, found.cluster);
 }
 
-function respond(result: MemberChange | ListChange, status = 200): Response {
-  const headers = { "Content-Type": JSON_TYPE, ...NO_STORE };
-  return new Response(`${JSON.stringify(result, undefined, 2)}\n`, { status, headers });
+function respond(c: HttpContext, result: MemberChange | ListChange, status: 200 | 201 = 200): Response {
+  return c.body(`${JSON.stringify(result, undefined, 2)}\n`, status, {
+    "Content-Type": JSON_TYPE,
+    ...NO_STORE,
+  });
 }
 
 // ---- the steps in the cluster
