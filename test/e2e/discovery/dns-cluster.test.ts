@@ -1,4 +1,6 @@
 /** Real etcd that has booted from a DNS token, with the tools that an operator uses on it, and across an upgrade. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { containing, runDoctor } from "#test/e2e/cli/doctor/examine.ts";
 import { etcd35, previousNode, QUORATE, requireBoth, requireFound } from "#test/support/lab/binaries.ts";
@@ -15,13 +17,16 @@ const MEMBERS = `size=3&${ADDRESSES.map((address, at) => `member=infra${at}=http
 async function openSite(context: TestContext) {
   const [lab, [, etcd]] = openLab(context, requireBoth(namespaces, etcd35));
   const place = await openNamespace(lab, { addresses: [...ADDRESSES, SPARE], nameserver: "127.0.0.1" });
+  const adminKeyFile = join(lab.dir, "admin.key");
+  writeFileSync(adminKeyFile, "ops 5d1c9e07b3a84f62c07e91ab48d3f625\n", { mode: 0o600 });
   let members: readonly Member[] = [];
   return {
+    adminKeyFile,
     serve: (binary = QUORATE) =>
       Quorate.start(lab, {
         binary,
         place,
-        flags: ["--dns-allow-domain=example.com"],
+        flags: ["--dns-allow-domain=example.com", `--admin-key=${adminKeyFile}`],
         port: 8087,
         dns: "127.0.0.1:53",
       }),
@@ -41,8 +46,8 @@ async function openSite(context: TestContext) {
   };
 }
 
-test.concurrent("a cluster that booted from the names of the previous release restarts after the upgrade, and after an edit", async (context) => {
-  const { serve, startAll, etcdctl } = await openSite(context);
+test.concurrent("a cluster that booted from the names of the previous release restarts after the upgrade, an edit and a restored token", async (context) => {
+  const { serve, startAll, etcdctl, quorate, adminKeyFile } = await openSite(context);
   const old = await serve(requireFound(context, previousNode).etcd);
   const url = await old.newToken(MEMBERS);
   const domain = await old.fetchDomain(url);
@@ -59,6 +64,38 @@ test.concurrent("a cluster that booted from the names of the previous release re
   await service.restart("SIGKILL");
   await startAll(domain, ADDRESSES.with(2, SPARE));
   expect(await etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
+
+  await service.loseRegistry();
+  const members = ADDRESSES.with(2, SPARE).map((address, at) => `infra${at}=http://${address}:2380`);
+  const restored = await quorate("token", "restore", url, ...members, `--access-key-file=${adminKeyFile}`);
+  expect(restored).toMatchObject({ code: 0, output: containing(`DNS domain: ${domain}`) });
+  await startAll(domain, ADDRESSES.with(2, SPARE));
+  expect(await etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
+});
+
+test.concurrent("the same two requests create a cluster's names, swap two addresses, and undo the loss of the registry", async (context) => {
+  const { serve, startAll, etcdctl } = await openSite(context);
+  const service = await serve();
+  const apply = async (addresses: readonly string[]): Promise<string> => {
+    const list = addresses.map((address, at) => `-dmember=infra${at}=http://${address}:2380`);
+    const key = "-HIdempotency-Key: b3a84f625d1c9e07c07e91ab48d3f625";
+    const url = await service.curl("--fail-with-body", key, ...list, "/new");
+    await service.curl("--fail-with-body", "-XPUT", ...list, `${url}/members`);
+    return service.fetchDomain(url);
+  };
+  const domain = await apply(ADDRESSES);
+  await startAll(domain);
+  await etcdctl("put", "greeting", "hello");
+
+  const swapped = ADDRESSES.toReversed();
+  expect(await apply(swapped)).toBe(domain);
+  await startAll(domain, swapped);
+
+  await service.loseRegistry();
+  expect(await apply(swapped)).toBe(domain);
+  await startAll(domain, swapped);
+  expect(await etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
+  expect(await service.curl(`http://client.${domain}:2379/health`)).toContain('"health":"true"');
 });
 
 test.concurrent("doctor compares a DNS token with its cluster, and adopt leaves the members their names", async (context) => {

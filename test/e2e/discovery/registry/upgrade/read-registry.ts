@@ -12,6 +12,25 @@ export const ZONES = ["discovery.internal", "example.com"];
 const TOMBSTONES = ["old/deleted", "old/expired", "custom/deleted"];
 const SEPARATOR = "\n-- end of response --\n";
 
+/** What this version has changed on purpose, and how to turn each change back, so that everything else can be compared. */
+const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
+  [/(?<=IN SRV 0 )1(?= )/g, "0"],
+  [/^client\.\S+ \d+ IN (?:A|AAAA) \S+$/g, ""],
+  [/\s*"client_(?:scheme|url|url_problem)": ?"[^"]*",/g, ""],
+  [/; if `etcdctl member list` shows IP addresses, use [^"]*/g, ""],
+  [
+    /a new cluster needs a new key; if a running .*/g,
+    "a running cluster needs no new token, and a new cluster needs a new key",
+  ],
+  // A repeated request for a DNS token warns that the token is random, and may warn that the list differs.
+  [/(?<=^X-Quorate-Warning: ).*this token is older than quorate 0\.7,.*can restore it(?:; )?/gm, ""],
+  [/^X-Quorate-Warning: \n/gm, ""],
+];
+
+function hideNewFeatures(text: string): string {
+  return NEW_IN_THIS_VERSION.reduce((rest, [pattern, old]) => rest.replaceAll(pattern, old), text);
+}
+
 export async function readRegistry(site: Site, service: Quorate): Promise<Responses> {
   return { ...(await readHttpAndDns(site, service)), ...(await readV3(site, service)) };
 }
@@ -68,7 +87,7 @@ export async function getAll(service: Quorate, paths: readonly string[]): Promis
 /** Returns the response with its status and its headers, except for the date and the length. */
 export async function send(service: Quorate, ...args: readonly string[]): Promise<string> {
   const response = await service.curl("--include", ...args);
-  return response.replaceAll("\r", "").replaceAll(/^(?:date|content-length): .*\n/gim, "");
+  return hideNewFeatures(response.replaceAll("\r", "").replaceAll(/^(?:date|content-length): .*\n/gim, ""));
 }
 
 /** Returns the sorted records of a zone, except for the SOA record, whose serial may grow. */
@@ -76,7 +95,10 @@ export async function transferZone(site: Site, service: Quorate, zone: string): 
   const output = await site.dig(service, "+noall", "+answer", zone, "AXFR");
   const records = output.split("\n").map((line) => line.replaceAll(/\s+/g, " "));
   expect(records.at(-1)).toContain(" IN SOA ");
-  return records.filter((record) => !record.includes(" IN SOA ")).toSorted();
+  return records
+    .map(hideNewFeatures)
+    .filter((record) => record !== "" && !record.includes(" IN SOA "))
+    .toSorted();
 }
 
 export async function readSerial(site: Site, service: Quorate): Promise<number> {
