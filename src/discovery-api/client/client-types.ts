@@ -81,7 +81,7 @@ export interface CreatedToken {
 }
 
 export interface RestoredToken extends TokenDetails {
-  /** The token's new owner key, if the service runs with `--require-owner-key`. Pass it on to the owner. */
+  /** A new owner key, if the token needs one and the old one was lost. Pass it on to the owner. */
   readonly ownerKey: string | undefined;
 }
 

@@ -45,6 +45,7 @@ import type {
 } from "./client-types.ts";
 import {
   buildIdempotencyHeader,
+  buildListRequest,
   getServerSettingName,
   parseAdminResponse,
   parseEditResponse,
@@ -273,8 +274,7 @@ export class DiscoveryClient {
 
   /** Replaces all members of a DNS token, and the settings that are given, like `setMember`. It removes one member at most. */
   setMembers(name: string, list: MemberList, options: CallOptions = {}): Promise<ListChange> {
-    const request: ServiceRequest = { method: "PUT", path: "members", query: toTokenQuery(list) };
-    return this.#edit(name, request, LIST_CHANGE, options);
+    return this.#edit(name, { ...buildListRequest(list), path: "members" }, LIST_CHANGE, options);
   }
 
   /**
@@ -283,7 +283,7 @@ export class DiscoveryClient {
    * @param name The token or its URL.
    */
   async restore(name: string, list: MemberList, options: CallOptions = {}): Promise<RestoredToken> {
-    const response = await this.#sendToToken(name, { method: "PUT", query: toTokenQuery(list) }, options);
+    const response = await this.#sendToToken(name, buildListRequest(list), options);
     const details = parseAdminResponse(this.#server, response, TOKEN_DETAILS);
     return { ...details, ownerKey: response.headers["x-quorate-owner-key"] };
   }

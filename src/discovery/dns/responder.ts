@@ -82,6 +82,8 @@ export class Responder {
   readonly #options: ResponderOptions;
   readonly #source: ClusterSource;
   readonly #cache: DnsCache;
+  /** Every request for a token's status needs this, and a large token has many URLs to parse. */
+  readonly #clientNames = new WeakMap<TokenCluster, ClientName>();
   readonly #unsubscribe: () => void;
   #hits = 0;
   #misses = 0;
@@ -176,7 +178,9 @@ export class Responder {
     if (zone === undefined) return undefined;
     const labels = origin === cluster.settings.domain ? "name" : "id";
     const site: Site = { origin, labels, taken: zone.taken, clientPort: this.#options.clientPort };
-    return findClientName(toPublishedCluster(cluster), site);
+    const name = this.#clientNames.get(cluster) ?? findClientName(toPublishedCluster(cluster), site);
+    this.#clientNames.set(cluster, name);
+    return name;
   }
 
   get stats(): ResponderStats {

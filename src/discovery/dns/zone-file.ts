@@ -10,10 +10,13 @@ import { DOMAIN_LENGTH_MAX, normalizeDomain } from "../rules/domain-name.ts";
 import { rejectRequest } from "../rules/rejection.ts";
 import { buildClusterRecords } from "./cluster-records.ts";
 
+/** Leaves room for the longest label, followed by `._tcp.`. */
+const SAFE_ORIGIN_LENGTH_MAX = DOMAIN_LENGTH_MAX - 63 - "._tcp.".length;
+
 /**
  * Returns the SRV and address records below a domain of the client's choice, one per line.
  * @param clientPort The default for a token without a client port.
- * @throws RefusedError bad_domain, not_complete.
+ * @throws RefusedError bad_domain, not_complete, bad_member.
  */
 export function formatZoneFile(cluster: TokenCluster, domain: string, clientPort: number): string {
   const origin = normalizeDomain(domain);
@@ -29,19 +32,34 @@ export function formatZoneFile(cluster: TokenCluster, domain: string, clientPort
         advice: "wait until ?status says that the token is complete",
       },
     );
+  const published = toPublishedCluster(cluster);
   // Below the token's generated domain, the members keep the host names that they have there.
   const labels = origin.split(".")[0] === computeHashedLabel(cluster.token) ? "id" : "name";
   const buildRecords = (below: string): readonly RRset[] =>
-    buildClusterRecords(toPublishedCluster(cluster), { origin: below, labels, taken: new Set(), clientPort });
+    buildClusterRecords(published, { origin: below, labels, taken: new Set(), clientPort });
   // A record whose name is too long would be left out, so the names are measured below an origin of one letter.
-  const prefixLength = Math.max(...buildRecords("x").map(({ name }) => name.length - 1));
-  if (prefixLength + origin.length > DOMAIN_LENGTH_MAX)
-    rejectRequest("bad_domain", `the names below ${origin} would be longer than DNS allows`, {
-      advice: `choose a domain of at most ${DOMAIN_LENGTH_MAX - prefixLength} characters`,
-    });
-  return buildRecords(origin)
+  if (origin.length > SAFE_ORIGIN_LENGTH_MAX) checkLength(origin, buildRecords("x"));
+  const records = buildRecords(origin);
+  const servers = records.find(({ name }) => name.startsWith("_etcd-server"))?.data.length ?? 0;
+  if (servers < published.members.length)
+    rejectRequest(
+      "bad_member",
+      `only ${servers} of the ${published.members.length} members would have an SRV record of their own`,
+      {
+        advice: `members need one scheme, addresses that DNS can express, and no host name that ${origin} gives to another member`,
+      },
+    );
+  return records
     .flatMap((set) => formatValues(set).map((value) => `${set.name}. ${set.ttl} IN ${set.type} ${value}\n`))
     .join("");
+}
+
+function checkLength(origin: string, belowOneLetter: readonly RRset[]): void {
+  const lengthMax = DOMAIN_LENGTH_MAX + 1 - Math.max(...belowOneLetter.map(({ name }) => name.length));
+  if (origin.length <= lengthMax) return;
+  rejectRequest("bad_domain", `the names below ${origin} would be longer than DNS allows`, {
+    advice: `choose a domain of at most ${lengthMax} characters`,
+  });
 }
 
 /** The TXT record is left out, because it describes the token, and the origin may have TXT records of its own. */

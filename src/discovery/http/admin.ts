@@ -94,7 +94,7 @@ async function showToken(services: HttpServices, c: HttpContext): Promise<Respon
   return respond(buildDetails(services, c, cluster));
 }
 
-/** The token gets a new owner key, because the old one was lost with it. */
+/** The token gets a new owner key, unless its tombstone still had the old one. */
 async function restoreToken(services: HttpServices, c: HttpContext): Promise<Response> {
   const token = getToken(c);
   if (!/^[0-9a-f]{32}$/.test(token))
@@ -106,7 +106,8 @@ async function restoreToken(services: HttpServices, c: HttpContext): Promise<Res
   const owner = services.access.generateOwnerKey();
   const request = { ...readCreateRequest(c), caller: c.get("caller"), ownerKeyHash: owner?.hash };
   const cluster = await services.discovery.restore(token, request);
-  return respond(buildDetails(services, c, cluster), 201, owner && { [OWNER_KEY_HEADER]: owner.key });
+  const hasNewKey = owner !== undefined && owner.hash === cluster.ownerKeyHash;
+  return respond(buildDetails(services, c, cluster), 201, hasNewKey ? { [OWNER_KEY_HEADER]: owner.key } : {});
 }
 
 async function extendToken(services: HttpServices, c: HttpContext): Promise<Response> {

@@ -1,25 +1,17 @@
 /**
  * Serves `/TOKEN/members` and `/TOKEN/members/NAME`, where the owner of a DNS token edits its list, and the forms of the
- * token's page. An edit only changes DNS, so each response says which `etcdctl` steps go with it. ../rules/dns-token.ts
- * has the rules.
+ * token's page. An edit only changes DNS, so each response says which `etcdctl` steps go with it (edit-steps.ts).
+ * ../rules/dns-token.ts has the rules.
  */
 import { Hono } from "hono";
 import * as v from "valibot";
-import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
 import type { ListChange, MemberChange } from "#discovery-api/messages/token-status.ts";
-import { unreachable } from "#lib/assert.ts";
 import { RefusedError } from "#lib/errors.ts";
 import type { RequestCredentials } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
-import type { DnsCluster, Token } from "../rules/cluster.ts";
+import type { Token } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
-import {
-  type EditedMember,
-  getHostLabel,
-  getPublishedUrl,
-  type ReplacedList,
-  requireEditable,
-} from "../rules/dns-token.ts";
+import { requireEditable } from "../rules/dns-token.ts";
 import type { Caller, MemberEdit } from "../rules/requests.ts";
 import { listTokenWarnings } from "../rules/warnings.ts";
 import type { BrowserPages } from "./browser/pages.ts";
@@ -30,13 +22,12 @@ import {
   type HttpServices,
   mayBeFromOtherSite,
 } from "./context.ts";
+import { describeChange, listOverallSteps } from "./edit-steps.ts";
 import { toV2Rejection } from "./error-response.ts";
 import { allowOnly } from "./middleware.ts";
 import { readCreateRequest } from "./new.ts";
 import { getAllParameters, getFormParameters, parseParameters, requireDecodedPath } from "./parameters.ts";
 import { JSON_TYPE, NO_STORE } from "./responses.ts";
-
-const WAIT_FOR_TTL = `wait ${DNS_TOKEN_TTL_SECONDS} seconds, until resolvers have dropped the old records`;
 
 const EXPECTED_URL = "give the member's peer URL, such as url=http://10.0.1.13:2380";
 
@@ -133,81 +124,4 @@ function respond(c: HttpContext, result: MemberChange | ListChange, status: 200 
     "Content-Type": JSON_TYPE,
     ...NO_STORE,
   });
-}
-
-// ---- the steps in the cluster
-
-function describeChange({ dns }: HttpServices, cluster: DnsCluster, edited: EditedMember): MemberChange {
-  const domain = dns?.getDomain(cluster) ?? cluster.settings.domain;
-  return {
-    change: edited.change,
-    name: edited.member.name,
-    published_url: getPublishedUrl(cluster, edited.member, domain),
-    steps: listSteps(cluster, edited, domain),
-  };
-}
-
-/** Returns the steps that belong to no single member. */
-function listOverallSteps({ members, settings }: ReplacedList): string[] {
-  const steps: string[] = [];
-  if (members.length > 1)
-    steps.push(
-      "change one member at a time, in the order of this response, and wait for `etcdctl endpoint health --cluster` to pass before the next",
-    );
-  if (members.filter(({ change }) => change === "added").length > 1)
-    steps.push(
-      "--discovery-srv only lets a member join if DNS and the cluster list the same members, so start all but the last new member with the --initial-cluster that `etcdctl member add` prints instead",
-    );
-  if (settings.some(({ name }) => name === "client-scheme" || name === "client-port"))
-    steps.push(
-      "check that `etcdctl member list` shows client URLs with the new scheme and port; if not, restart the members one at a time with new --listen-client-urls and --advertise-client-urls",
-    );
-  if (settings.some(({ name, from }) => name === "srv-name" && from !== undefined))
-    steps.push(
-      "change --discovery-srv-name for members and clients, because the records with the old name are gone",
-    );
-  return steps;
-}
-
-function listSteps(
-  cluster: DnsCluster,
-  { change, member, previous = member }: EditedMember,
-  domain: string | undefined,
-): string[] {
-  const { name } = member;
-  const url = getPublishedUrl(cluster, member, domain);
-  const oldUrl = getPublishedUrl(cluster, previous, domain);
-  const add = `\`etcdctl member add ${name} --learner --peer-urls ${url}\``;
-  const start = `start ${name} with --discovery-srv ${domain ?? "DOMAIN"} --initial-advertise-peer-urls ${url} --initial-cluster-state existing`;
-  const promote = "run `etcdctl member promote ID`, with the ID that `member add` printed";
-  // Members that started with --name-server know each other by their addresses, and cannot resolve the host name.
-  const addByAddress =
-    url === member.peerUrl
-      ? ""
-      : `; if \`etcdctl member list\` shows IP addresses, use ${member.peerUrl} as the peer URL, here and below`;
-  switch (change) {
-    case "added":
-      return [`unless you have done so already, run ${add}${addByAddress}`, WAIT_FOR_TTL, start, promote];
-    case "moved":
-      return [
-        `check \`etcdctl member list\`: if it shows ${name} at ${oldUrl}, ${url === oldUrl ? "the cluster needs no change" : adviseUpdate(url)}; ` +
-          `if it shows an IP address, ${adviseUpdate(member.peerUrl)}`,
-        WAIT_FOR_TTL,
-        `start ${name} at its new address, with its data`,
-        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it`,
-      ];
-    case "removed":
-      return [
-        `unless you have done so already, stop ${name} and run \`etcdctl member remove ID\`, with the ID from \`etcdctl member list\``,
-        `if this was a mistake, bring the records back by adding the member ${getHostLabel(cluster, member, domain)} at ${member.peerUrl}`,
-      ];
-    case "unchanged":
-      return [];
-    default:
-      return unreachable(change);
-  }
-}
-
-function adviseUpdate(url: string): string {
-  return `run \`etcdctl member update ID --peer-urls ${url}\``;
 }

@@ -119,21 +119,32 @@ async function createToken(services: HttpServices, c: HttpContext): Promise<Crea
   const request = readCreateRequest(c);
   checkNotFromOtherSite(services, c, request);
   const key = c.req.header(IDEMPOTENCY_HEADER);
-  const idempotency = key === undefined ? undefined : deriveIdempotency(key, request, caller.keyName);
-  const owner = access.generateOwnerKey(idempotency?.ownerKey);
-  const wanted = { caller, ownerKeyHash: owner?.hash, ...request };
-  if (idempotency === undefined) return { cluster: await discovery.create(wanted), ownerKey: owner?.key };
-  const { cluster, created } = await discovery.createOnce(
-    { ...wanted, ...idempotency.hashes },
-    idempotency.token,
-  );
-  const warnings = created ? [] : listReplayWarnings(discovery.rules, cluster, request, idempotency.token);
+  if (key !== undefined) return createWithKey(services, key, caller, request);
+  const owner = access.generateOwnerKey();
+  const cluster = await discovery.create({ ...request, caller, ownerKeyHash: owner?.hash });
+  return { cluster, ownerKey: owner?.key };
+}
+
+async function createWithKey(
+  { access, discovery }: HttpServices,
+  key: string,
+  caller: Caller,
+  request: ListEdit,
+): Promise<CreatedToken> {
+  const named = deriveIdempotency(key, request, caller.keyName);
+  // Without --new-key, the name is that of an admin key, which may be lost with the registry. A DNS token must not depend on it.
+  const ignoresName = named.token !== undefined && access.newKeys === undefined;
+  const derived = ignoresName ? deriveIdempotency(key, request) : named;
+  const ownerKeyHash = access.generateOwnerKey(derived.ownerKey)?.hash;
+  const wanted = { ...request, ...named.hashes, caller, ownerKeyHash };
+  const { cluster, created } = await discovery.createOnce(wanted, derived.token);
+  const warnings = created ? [] : listReplayWarnings(discovery.rules, cluster, request, derived.token);
   // The stored token may have no owner key, because `--require-owner-key` has changed since the first request. It has
-  // another one if the operator has restored it.
-  const hasOwnerKey = isOwnerKey(cluster.ownerKeyHash, idempotency.ownerKey);
-  if (!hasOwnerKey && cluster.ownerKeyHash !== undefined)
-    warnings.push("the operator has restored this token, and has its new owner key");
-  return { cluster, ownerKey: hasOwnerKey ? idempotency.ownerKey : undefined, isReplay: !created, warnings };
+  // another one if the operator has restored it after a loss.
+  const ownerKey = [derived.ownerKey, named.ownerKey].find((each) => isOwnerKey(cluster.ownerKeyHash, each));
+  if (ownerKey === undefined && cluster.ownerKeyHash !== undefined)
+    warnings.push("the operator has restored this token, so it has a new owner key; ask the operator for it");
+  return { cluster, ownerKey, isReplay: !created, warnings };
 }
 
 /**

@@ -342,6 +342,7 @@ export function toTombstone(
     createdBy,
     createdFrom,
     idempotencyHash,
+    ...(cluster.kind === "dns" && { ownerKeyHash: cluster.ownerKeyHash }),
     reason,
     at,
     forgetAt: at + keptMs,

@@ -89,6 +89,8 @@ const IDENTITY = {
   createdFrom: v.optional(v.string()),
   /** The hash of the `Idempotency-Key` that created the token (idempotency.ts). */
   idempotencyHash: v.optional(v.string()),
+  /** The SHA-256 of the owner key, in hex. Only a DNS token's tombstone keeps it, because only such a token can be restored. */
+  ownerKeyHash: v.optional(v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))),
 };
 
 /** The fields of every live token. */
@@ -97,8 +99,6 @@ const COMMON = {
   createdIndex: INDEX,
   createdAt: TIME,
   settings: TOKEN_SETTINGS,
-  /** The SHA-256 of the owner key, in hex. */
-  ownerKeyHash: v.optional(v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/))),
   /** The hash of the parameters that came with the `Idempotency-Key`. */
   parametersHash: v.optional(v.string()),
   /** The last rejected registrations, oldest first. */

@@ -72,11 +72,13 @@ export function restoreDnsToken(
 ): OpenCluster | DnsCluster {
   if (isCluster(state))
     rejectRequest("token_exists", "this token exists, and was not replaced", {
-      advice: "to change the list of a DNS token, use `quorate token set-members`",
+      advice:
+        "to change the list of a DNS token, use `quorate token set-members`; if you restored it with the wrong domain, delete it and restore it again",
     });
   checkNotEmpty(request.members ?? []);
-  // The tombstone's hash is kept, so that the owner's idempotency key finds the token again.
-  const restored = { ...request, idempotencyHash: state?.idempotencyHash };
+  // After a deletion, the owner's keys work again.
+  const { idempotencyHash, ownerKeyHash = request.ownerKeyHash } = state ?? {};
+  const restored = { ...request, idempotencyHash, ownerKeyHash };
   return createCluster({ ...rules, allowsClientLabel: true }, token, restored, moment);
 }
 

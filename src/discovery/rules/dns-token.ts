@@ -181,7 +181,7 @@ function checkCount(size: number, listed: readonly ListedMember[]): void {
     `the size is ${size}, but the request lists ${plural(listed.length, "member")}`,
     {
       advice:
-        "list every member for --discovery-srv, or none if they are going to register with the discovery URL",
+        "list every member, and leave out the size; for members that register with a discovery URL, send /new a size and no list",
     },
   );
 }
@@ -260,7 +260,7 @@ function removeMember(cluster: DnsCluster, member: DnsMember): EditedList {
   return { change: "removed", member, cluster: { ...cluster, members: others } };
 }
 
-function parseMemberUrl(member: DnsMember): PeerUrl {
+export function parseMemberUrl(member: DnsMember): PeerUrl {
   const url = parsedUrls.get(member) ?? parsePeerUrl(member.peerUrl);
   parsedUrls.set(member, url);
   return url;

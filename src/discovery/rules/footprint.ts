@@ -18,7 +18,15 @@ import { getWantedSize } from "./signed/current-members.ts";
 import { listAnnouncements } from "./signed/stored-messages.ts";
 
 /** The overhead of field names, numbers and keys in a store. */
-const FIXED_BYTES = { token: 544, tombstone: 320, member: 176, removal: 128, refusal: 64, envelope: 256 };
+const FIXED_BYTES = {
+  token: 544,
+  tombstone: 320,
+  ownerKey: 100,
+  member: 176,
+  removal: 128,
+  refusal: 64,
+  envelope: 256,
+};
 /** The two hashes of an idempotency key, and the index entry that maps the key's hash to the token. */
 const IDEMPOTENCY_BYTES = 256;
 /** About twice what an ordinary founder takes. */
@@ -143,7 +151,10 @@ function getProtectedUntil(state: TokenRecord): number {
  */
 function measureParts(state: TokenRecord): { own: number; founders: number; others: number } {
   const name = 4 * getTextBytes(state.token) + (state.idempotencyHash === undefined ? 0 : IDEMPOTENCY_BYTES);
-  if (!isCluster(state)) return { own: FIXED_BYTES.tombstone + name, founders: 0, others: 0 };
+  if (!isCluster(state)) {
+    const ownerKey = state.ownerKeyHash === undefined ? 0 : FIXED_BYTES.ownerKey;
+    return { own: FIXED_BYTES.tombstone + name + ownerKey, founders: 0, others: 0 };
+  }
   const { settings, createdBy = "" } = state;
   // A domain is also the key by which it is claimed.
   const own =

@@ -82,7 +82,10 @@ export function getRepeatedCluster(state: StoredTokenState, request: CreateReque
   }
   const { members = [], settings = {}, parametersHash } = request;
   const isSameDnsToken = state.kind === "dns" && members.length > 0 && isSameDomain(state.settings, settings);
-  return isSameDnsToken || state.parametersHash === parametersHash ? state : rejectUsedKey();
+  if (isSameDnsToken || state.parametersHash === parametersHash) return state;
+  if (state.kind !== "dns") return rejectUsedKey();
+  const { domain } = state.settings;
+  return rejectUsedKey(`a DNS token ${domain === undefined ? "without `domain`" : `with domain=${domain}`}`);
 }
 
 /** Says how a repeated request's DNS token differs from what the request would create at an empty service. */
@@ -105,15 +108,13 @@ export function listReplayWarnings(
   }
   if (cluster.token !== derived)
     warnings.push(
-      "this token is older than quorate 0.7, so if the service loses it, this key gets a token with another URL and another generated domain; keep the URL, with which the operator can restore it",
+      "this token is older than quorate 0.7, so if the service loses it, this key gets a token with another URL and another generated domain; save this URL and use it instead of /new, so that the operator can restore it",
     );
   return warnings;
 }
 
-export function rejectUsedKey(): never {
-  return rejectRequest(
-    "idempotency_key_used",
-    "this Idempotency-Key already created a token with other parameters",
-    { advice: "repeat those parameters, or use a new key for a new cluster" },
-  );
+export function rejectUsedKey(token = "a token with other parameters"): never {
+  return rejectRequest("idempotency_key_used", `this Idempotency-Key already created ${token}`, {
+    advice: "repeat those parameters, or use a new key for a new cluster",
+  });
 }

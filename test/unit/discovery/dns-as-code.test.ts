@@ -71,6 +71,14 @@ describe("/new with members and an idempotency key", () => {
     expect(await (await open(options)).create(list("a=1 b=2 c=9"))).toEqual(first);
   });
 
+  test("does not depend on an admin key, which may be lost with the registry", async () => {
+    const options = { access: { requireOwnerKey: true } };
+    const { send, create } = await open(options);
+    const first = await send("POST", "/new", THREE, { "Idempotency-Key": KEY, ...toBearerHeader(ADMIN_KEY) });
+    expect(await create(THREE)).toEqual(first);
+    expect(await (await open(options)).create(THREE)).toEqual(first);
+  });
+
   test("is the only request whose token is derived", async () => {
     const services = [await open(), await open()];
     const openTokens = await Promise.all(services.map(({ create }) => create("size=3")));
@@ -187,6 +195,30 @@ describe("PUT /TOKEN/members", () => {
   ] as const)("only checks the final list, so members can %s", async ([, body, changes]) => {
     const { create, apply } = await open();
     expect(summarize(await apply((await create(THREE)).text, body))).toEqual(changes);
+  });
+
+  test.for([
+    ["http", "https", "", /--peer-cert-file.*client records have changed to https.*client-scheme=http$/],
+    ["https", "http", "", /quorum,the client records have changed to http .*client-scheme=https$/],
+    ["https", "http", "client-scheme=https", /keeps its quorum$/],
+  ] as const)(
+    "says what else changes when peers go from %s to %s with the settings %j",
+    async ([from, to, settings, steps]) => {
+      const { create, apply } = await open();
+      const { text: url } = await create(list("a=1 b=2 c=3", from) + settings);
+      const result = await apply(url, list("a=1 b=2 c=3", to));
+      expect(result.steps.join()).toMatch(steps);
+      expect(result.members[0]?.steps.join()).toContain("restart a with the new scheme and port");
+    },
+  );
+
+  test("never advises a step that would cost a small cluster its quorum", async () => {
+    const { create, apply } = await open();
+    const { text: url } = await create(list("a=1 b=2"));
+    expect((await apply(url, list("b=2"))).members[0]?.steps[0]).toMatch(/member remove.*then stop a$/);
+    expect((await apply(url, list("c=3"))).steps).toEqual([
+      expect.stringContaining("do not remove its last member"),
+    ]);
   });
 
   test("changes the settings that it names, and restores the default for an empty one", async () => {
@@ -314,16 +346,16 @@ describe("PUT /admin/tokens/TOKEN", () => {
     expect(await readStored(url)).toEqual(before);
   });
 
-  test("undoes a deletion, after which the idempotency key finds the token again", async () => {
-    const { create, send, restore } = await open();
-    const { text: url } = await create(THREE);
-    await send("DELETE", url);
+  test("undoes a deletion, after which the idempotency key and the owner key work again", async () => {
+    const { create, send, restore } = await open({ access: { requireOwnerKey: true } });
+    const first = await create(THREE);
+    await send("DELETE", first.text, undefined, toBearerHeader(first.ownerKey));
     expect(await create(THREE)).toMatchObject({
       status: 410,
       text: expect.stringContaining("quorate token restore"),
     });
-    await restore(url, THREE);
-    expect(await create(THREE)).toMatchObject({ status: 200, text: url, warning: "" });
+    expect(await restore(first.text, THREE)).toMatchObject({ status: 201, ownerKey: undefined });
+    expect(await create(THREE)).toEqual(first);
   });
 
   test("leaves the key's holder with a warning instead of an owner key that no longer works", async () => {
@@ -388,6 +420,15 @@ describe("?zone=", () => {
       });
     },
   );
+
+  test("does not print a smaller cluster than the token has", async () => {
+    const { create, send } = await open();
+    const { text: url } = await create(`${list("a=1 b=2")}member=c=http://a.etcd.example.org:2380`);
+    expect(await send("GET", `${url}?zone=etcd.example.org`)).toMatchObject({
+      status: 400,
+      text: expect.stringContaining("only 2 of the 3 members"),
+    });
+  });
 
   test("rejects a domain that leaves no room for a name, and accepts the length that it advises", async () => {
     const { create, send } = await open();

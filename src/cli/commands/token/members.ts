@@ -57,7 +57,7 @@ export const removeMember = defineCommand({
 
 Usage: quorate token remove-member HASH|TOKEN|URL NAME [FLAGS]
 
-Stop the member and run \`etcdctl member remove\` first, because the other members cannot reach it
+Run \`etcdctl member remove\` and stop the member first, because the other members cannot reach it
 without its host name.
 
 ${SHARED_HELP}`,
@@ -79,7 +79,8 @@ Usage: quorate token set-members HASH|TOKEN|URL NAME=PEER_URL... [FLAGS]
 
 Makes the token list exactly these members, and changes nothing if it already does. One run may remove
 one member at most, so that an incomplete list cannot cost the quorum. A setting stays as it is unless
-you give its flag, and an empty value restores its default. The domain cannot change.
+you give its flag. To restore its default, give an empty value, or 0 for --client-port. The domain
+cannot change.
 
 ${SHARED_HELP}`,
   examples: [

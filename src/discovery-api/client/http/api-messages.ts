@@ -10,9 +10,9 @@ import { getSettingName } from "#lib/flags/setting-name.ts";
 import { parseJsonObject } from "#lib/json-object.ts";
 import { matchesSchema, type Schema } from "#lib/schema.ts";
 import type { HttpResponse } from "#net/client/http-client.ts";
-import type { NewToken } from "../client-types.ts";
+import type { MemberList, NewToken } from "../client-types.ts";
 import { excerpt } from "./excerpt.ts";
-import { type ServiceQuery, toServiceError } from "./token-service.ts";
+import { type ServiceQuery, type ServiceRequest, toServiceError } from "./token-service.ts";
 
 /** The text goes into somebody's zone, so it must have no directive such as `$INCLUDE`, and no other type of record. */
 const ZONE_FILE_LINE = /^[\w.-]+\. \d+ IN (?:SRV \d+ \d+ \d+ [\w.-]+\.|A [\d.]+|AAAA [\da-f:.]+)$/;
@@ -28,6 +28,18 @@ export function toTokenQuery(token: Omit<NewToken, "size">): ServiceQuery {
     "client-port": token.clientPort === 0 ? "" : token.clientPort,
     "client-scheme": token.clientScheme,
     "srv-name": token.srvName,
+  };
+}
+
+/** Sends a list in the body, which may be longer than a URL. */
+export function buildListRequest(list: MemberList): ServiceRequest {
+  const form = new URLSearchParams();
+  for (const [name, values] of Object.entries(toTokenQuery(list)))
+    for (const value of [values ?? []].flat()) form.append(name, String(value));
+  return {
+    method: "PUT",
+    headers: { "content-type": "application/x-www-form-urlencoded" },
+    body: String(form),
   };
 }
 

@@ -207,11 +207,23 @@ test("new and set-members can be repeated, zone prints the records, and restore 
   expect(zone).toContain("_etcd-client._tcp.etcd.example.org. 30 IN SRV 0 1 2379 a.etcd.example.org.\n");
 
   await run("token", "delete", url, "--yes");
-  const [, ownerKey = ""] =
-    /shown only once: (\w+)/.exec((await run("token", "restore", url, moved)).stdout) ?? [];
+  expect((await run("token", "restore", url, moved)).stdout).toMatch(
+    /^Token \w+ restored: .*\nDNS domain: \S+\n$/,
+  );
   expect(await printZone()).toBe(zone);
+});
+
+test("restore prints the new owner key of a lost token, with which set-members takes a long list", async () => {
+  const { adminFlags, url: server } = await startService(["--require-owner-key"]);
+  const token = "5".repeat(32);
+  const domain = ["a", "b", "c"].map((letter) => letter.repeat(60)).join(".");
+  const members = Array.from({ length: 99 }, (_, at) => `m${at}=http://m${at}.${domain}:2380`);
+  const { stdout } = await runHere(["token", "restore", token, ...members.slice(1), ...adminFlags]);
+  const [, ownerKey = ""] = /shown only once: (\w+)/.exec(stdout) ?? [];
   const asOwner = [`--server=${server}`, `--access-key-file=${writeSecretFile(ownerKey)}`];
-  expect((await runHere(["token", "set-members", url, moved, ...asOwner])).code).toBe(0);
+  expect((await runHere(["token", "set-members", token, ...members, ...asOwner])).stdout).toMatch(
+    /^Member m0 added/,
+  );
 });
 
 test.for(["$INCLUDE /etc/passwd\n", "example.org. 30 IN NS evil.test.\n", '{"action":"get"}', ""])(

@@ -33,13 +33,13 @@ function buildRecords(n: 1 | 2): FullRecords {
     createdBy: `team-${n}`,
     createdFrom: from,
     idempotencyHash: `a${n}`.repeat(32),
+    ownerKeyHash: `b${n}`.repeat(32),
   };
   const common = {
     ...identity,
     createdIndex: 2,
     createdAt: time,
     settings: isFirst ? SAMPLE_SETTINGS : OTHER_SETTINGS,
-    ownerKeyHash: `b${n}`.repeat(32),
     parametersHash: `c${n}`.repeat(32),
     refusals: [
       { time, name, address: from, reason: `reason ${n}`, advice: `advice ${n}`, code: `code_${n}` },

@@ -1,0 +1,119 @@
+/** An edit of a DNS token only changes DNS. These are the steps that its owner still has to take in the cluster. */
+import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
+import type { MemberChange } from "#discovery-api/messages/token-status.ts";
+import { unreachable } from "#lib/assert.ts";
+import type { DnsCluster, Scheme } from "../rules/cluster.ts";
+import {
+  type EditedMember,
+  getHostLabel,
+  getPublishedUrl,
+  parseMemberUrl,
+  type ReplacedList,
+} from "../rules/dns-token.ts";
+import type { HttpServices } from "./context.ts";
+
+const WAIT_FOR_TTL = `wait ${DNS_TOKEN_TTL_SECONDS} seconds, until resolvers have dropped the old records`;
+
+export function describeChange(
+  { dns }: HttpServices,
+  cluster: DnsCluster,
+  edited: EditedMember,
+): MemberChange {
+  const domain = dns?.getDomain(cluster) ?? cluster.settings.domain;
+  return {
+    change: edited.change,
+    name: edited.member.name,
+    published_url: getPublishedUrl(cluster, edited.member, domain),
+    steps: listSteps(cluster, edited, domain),
+  };
+}
+
+/** Returns the steps that belong to no single member. */
+export function listOverallSteps({ cluster, members, settings }: ReplacedList): string[] {
+  const steps: string[] = [];
+  const addedCount = members.filter(({ change }) => change === "added").length;
+  if (addedCount === cluster.members.length)
+    steps.push(
+      "no earlier member is listed any more; if their cluster is still in use, do not remove its last member, but list it again until a new member has been promoted",
+    );
+  else if (members.length > 1)
+    steps.push(
+      "DNS has changed for several members at once; take their steps soon, but one member at a time and in the order of this response, so that the cluster keeps its quorum",
+    );
+  if (addedCount > 1)
+    steps.push(
+      "--discovery-srv only lets a member join if DNS and the cluster list the same members, so start all but the last new member with the --initial-cluster that `etcdctl member add` prints instead",
+    );
+  const scheme = findNewPeerScheme(members);
+  if (scheme === "https")
+    steps.push(
+      "before the first `etcdctl member update`, restart each member with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
+    );
+  if (scheme !== undefined && cluster.settings.clientScheme === undefined)
+    steps.push(
+      `the client records have changed to ${scheme} along with the peer URLs; unless your clients change too, send the list again with client-scheme=${scheme === "http" ? "https" : "http"}`,
+    );
+  if (settings.some(({ name }) => name === "client-scheme" || name === "client-port"))
+    steps.push(
+      "check that `etcdctl member list` shows client URLs with the new scheme and port; if not, restart the members one at a time with new --listen-client-urls and --advertise-client-urls",
+    );
+  if (settings.some(({ name, from }) => name === "srv-name" && from !== undefined))
+    steps.push(
+      "change --discovery-srv-name for members and clients, because the records with the old name are gone",
+    );
+  return steps;
+}
+
+/** Returns undefined unless the peer URLs have changed their scheme. */
+function findNewPeerScheme(members: readonly EditedMember[]): Scheme | undefined {
+  const [moved] = members.filter(
+    ({ member, previous = member }) => parseMemberUrl(member).scheme !== parseMemberUrl(previous).scheme,
+  );
+  return moved && parseMemberUrl(moved.member).scheme;
+}
+
+function listSteps(
+  cluster: DnsCluster,
+  { change, member, previous = member }: EditedMember,
+  domain: string | undefined,
+): string[] {
+  const { name } = member;
+  const url = getPublishedUrl(cluster, member, domain);
+  const oldUrl = getPublishedUrl(cluster, previous, domain);
+  const add = `\`etcdctl member add ${name} --learner --peer-urls ${url}\``;
+  const start = `start ${name} with --discovery-srv ${domain ?? "DOMAIN"} --initial-advertise-peer-urls ${url} --initial-cluster-state existing`;
+  const promote = "run `etcdctl member promote ID`, with the ID that `member add` printed";
+  // Members that started with --name-server know each other by their addresses, and cannot resolve the host name.
+  const addByAddress =
+    url === member.peerUrl
+      ? ""
+      : `; if \`etcdctl member list\` shows IP addresses, use ${member.peerUrl} as the peer URL, here and below`;
+  switch (change) {
+    case "added":
+      return [`unless you have done so already, run ${add}${addByAddress}`, WAIT_FOR_TTL, start, promote];
+    case "moved":
+      return [
+        `check \`etcdctl member list\`: if it shows ${name} at ${oldUrl}, ${url === oldUrl ? "the cluster needs no change" : adviseUpdate(url)}; ` +
+          `if it shows an IP address, ${adviseUpdate(member.peerUrl)}`,
+        WAIT_FOR_TTL,
+        parseMemberUrl(member).host === parseMemberUrl(previous).host
+          ? `restart ${name} with the new scheme and port in --listen-peer-urls and --initial-advertise-peer-urls`
+          : `start ${name} at its new address, with its data`,
+        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it`,
+      ];
+    case "removed":
+      return [
+        // In the other order, a cluster of two would lose its quorum, and could then no longer remove the member.
+        `unless you have done so already, run \`etcdctl member remove ID\`, with the ID from \`etcdctl member list\`, and then stop ${name}`,
+        `if this was a mistake, bring the records back by adding the member ${getHostLabel(cluster, member, domain)} at ${member.peerUrl}`,
+      ];
+    case "unchanged":
+      return [];
+    default:
+      return unreachable(change);
+  }
+}
+
+function adviseUpdate(url: string): string {
+  return `run \`etcdctl member update ID --peer-urls ${url}\``;
+}
