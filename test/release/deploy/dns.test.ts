@@ -1,8 +1,8 @@
 /**
  * etcd bootstraps through common name servers, configured with the files in deploy/dns. BIND and Knot serve the
- * delegating parent zone. BIND, unbound, dnsmasq and systemd-resolved act as the machine's resolver.
+ * delegating parent zone. BIND, unbound, dnsmasq, CoreDNS and systemd-resolved act as the machine's resolver.
  */
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd35, type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
@@ -97,6 +97,17 @@ const dnsmasq: Kind = {
   },
 };
 
+const coredns: Kind = {
+  program: "coredns",
+  zones: [FORWARDED],
+  prepare(lab, program) {
+    const block = readFileSync(join(DEPLOY, "dns/Corefile"), "utf8");
+    // The service has port 53 of another address in this namespace, so CoreDNS must not listen on all of them.
+    const config = write(lab, "Corefile", block.replace("{\n", `{\n    bind ${SERVER}\n`));
+    return { run: [program, "-conf", config] };
+  },
+};
+
 /** Provides the settings, user and state folder that systemd-resolved expects on a machine. */
 const RESOLVED = `set -e
 mount --bind "$FILES" /etc/systemd
@@ -143,7 +154,9 @@ async function query(lab: Lab, place: Place, ...question: readonly string[]): Pr
   });
 }
 
-test.for([bind, unbound, dnsmasq, resolved])("etcd boots through $program", async (kind, context) => {
+const KINDS = [bind, unbound, dnsmasq, coredns, resolved];
+
+test.for(KINDS)("etcd boots through $program", async (kind, context) => {
   const [lab, [program, [etcd]]] = openLab(
     context,
     requireNamespaces(requireBoth(findProgram(kind.program, kind.places), requireBoth(etcd35, dig))),
