@@ -19,6 +19,7 @@ import { JSON_TYPE, type V2RejectionName } from "#discovery/http/responses.ts";
 import { STATUS_TYPE } from "#discovery/http/status.ts";
 import { READ_MEMBER_PARAMETERS, READ_TOKEN_PARAMETERS, REGISTER_PARAMETERS } from "#discovery/http/token.ts";
 import {
+  DOMAIN_HEADER,
   IDEMPOTENCY_HEADER,
   IDEMPOTENCY_KEY,
   LIFETIME_HEADER,
@@ -240,6 +241,7 @@ export const OPERATIONS: Readonly<Record<string, readonly Operation[]>> = {
       resultHeaders: {
         ...OWNER_KEY,
         ...LIFETIME,
+        [DOMAIN_HEADER]: text("the domain of a DNS token"),
         ...WARNING,
         [REPLAYED_HEADER]: {
           type: "boolean",

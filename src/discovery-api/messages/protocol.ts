@@ -22,6 +22,9 @@ export const IDEMPOTENCY_KEY_FORM =
 /** The responses of `/new` and `?domain` have the status's `lifetime` in this header. */
 export const LIFETIME_HEADER = "X-Quorate-Lifetime";
 
+/** `/new` names a DNS token's domain in this header, because tools such as OpenTofu would log the URL of `?domain`. */
+export const DOMAIN_HEADER = "X-Quorate-Domain";
+
 /** The TXT record at a token's domain has this string if the token, and so its names, will expire. */
 export const EXPIRING_TXT = "expires=true";
 

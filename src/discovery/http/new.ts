@@ -5,7 +5,12 @@
 
 import { Hono } from "hono";
 import * as v from "valibot";
-import { IDEMPOTENCY_HEADER, LIFETIME_HEADER, REPLAYED_HEADER } from "#discovery-api/messages/protocol.ts";
+import {
+  DOMAIN_HEADER,
+  IDEMPOTENCY_HEADER,
+  LIFETIME_HEADER,
+  REPLAYED_HEADER,
+} from "#discovery-api/messages/protocol.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { isOwnerKey, SEND_KEY } from "../access/access.ts";
 import { parseKeyField } from "../access/key-file.ts";
@@ -75,9 +80,11 @@ export function newRoutes(services: HttpServices, pages: BrowserPages): App {
       if (c.req.method === "HEAD") return next();
       if (wantsPage(c)) return createFromForm(services, c, pages);
       const { cluster, ownerKey, isReplay, warnings = [] } = await createToken(services, c);
+      const domain = cluster.kind === "dns" ? services.dns?.getDomain(cluster) : undefined;
       return plainText(`${services.urls.getBaseUrl(c)}/${cluster.token}`, {
         [LIFETIME_HEADER]: describeLifetime(cluster),
         ...buildWarningHeader([...warnings, ...listTokenWarnings(services.discovery.rules, cluster)]),
+        ...(domain && { [DOMAIN_HEADER]: domain }),
         ...(ownerKey && { [OWNER_KEY_HEADER]: ownerKey }),
         ...(isReplay !== undefined && { [REPLAYED_HEADER]: String(isReplay) }),
       });

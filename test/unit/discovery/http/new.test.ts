@@ -17,6 +17,12 @@ test.each(["GET", "PUT", "POST"])("%s /new returns a URL as text without a newli
   expect(await response.text()).toMatch(/^http:\/\/quorate\.test:8087\/[0-9a-f]{32}$/);
 });
 
+test("/new names the domain of a DNS token in a header", async () => {
+  const { app } = await openHarness({ getDomain: () => "some.zone.test" });
+  const response = await app.request("/new?member=infra0=http://10.0.1.10:2380");
+  expect(response.headers.get("x-quorate-domain")).toBe("some.zone.test");
+});
+
 test.each(["HEAD", "DELETE", "OPTIONS", "PATCH", "TRACER"])("%s /new creates no token", async (method) => {
   const { app, discovery } = await openHarness();
   const response = await app.request("/new", { method });
