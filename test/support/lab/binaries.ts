@@ -42,7 +42,7 @@ export const nothing: Found<undefined> = { type: "found", value: undefined };
 
 export const QUORATE = join(import.meta.dirname, "../../../bin/quorate");
 
-const CACHE = join(import.meta.dirname, "../../../.cache");
+export const CACHE = join(import.meta.dirname, "../../../.cache");
 /** Debian installs servers in sbin, which may not be on the PATH. */
 const SEARCH_FOLDERS = [
   ...(process.env["PATH"] ?? "").split(delimiter),

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { getFreePort } from "../ports.ts";
-import { getStoreFlags } from "../test-store.ts";
+import { ENDPOINT, getStoreFlags, selectByStore } from "../test-store.ts";
 import { QUORATE } from "./binaries.ts";
 import type { Certificate } from "./certificates.ts";
 import { eventually } from "./eventually.ts";
@@ -73,6 +73,24 @@ export class Quorate {
   /** Restarts the service with an empty registry. */
   async loseRegistry(): Promise<void> {
     this.#registry += "-new";
+    await this.restart("SIGKILL");
+  }
+
+  /** Backs up the registry while the service runs. @returns the backup's file. */
+  async backUp(): Promise<string> {
+    const file = join(this.#lab.dir, "backup.db");
+    const data = join(this.#lab.dir, this.#registry);
+    const source = selectByStore({ sqlite: [`--data-dir=${data}`], etcd: getStoreFlags(data) });
+    await this.#lab.ok(QUORATE, ["registry", "backup", ...source, file]);
+    return file;
+  }
+
+  /** Restarts the service with the registry of a backup. */
+  async restore(file: string): Promise<void> {
+    this.#registry += "-restored";
+    const data = join(this.#lab.dir, this.#registry);
+    const target = selectByStore({ sqlite: [data], etcd: [ENDPOINT, `--to-prefix=${data}/`] });
+    await this.#lab.ok(QUORATE, ["registry", "copy", "--from", file, "--to", ...target]);
     await this.restart("SIGKILL");
   }
 

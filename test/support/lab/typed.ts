@@ -12,7 +12,7 @@ const CLUSTER_READY = "<!-- test: cluster ready -->";
 /** A session that needs more than a shell names the site on which it runs. The tests of that site run its commands. */
 const SITES = ["server", "machines", "kubelet", "workstation"] as const;
 const STEP =
-  /^```(?:console|(?:js|ts|sh|ini|yaml)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
+  /^```(?:console|(?:js|ts|sh|ini|yaml|hcl)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 const WAIT = / +# repeat until ready$/;
 /** Recognises the usual commands that change or start something. */
 const CHANGE =

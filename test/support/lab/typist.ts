@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
+import { automation, prepareAutomation } from "./automation.ts";
 import { etcd34, etcd35, etcd36, etcd37, findProgram, requireBoth, requireFound } from "./binaries.ts";
 import { PATIENT_VARIABLES } from "./etcd.ts";
 import { kubernetes } from "./kubernetes.ts";
@@ -65,14 +66,20 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
     const resolved = findProgram("systemd-resolved", ["/lib/systemd", join(ROOT, ".cache")]);
     symlinkSync(requireFound(context, resolved), join(lab.dir, "systemd-resolved"));
   }
+  const variables = { ...PATIENT_VARIABLES, NEWEST_ETCD };
+  if (/^\$ tofu /m.test(markdown)) {
+    const programs = requireFound(context, automation);
+    symlinkSync(programs.tofu, join(lab.dir, "tofu"));
+    Object.assign(variables, await prepareAutomation(lab, programs));
+  }
   const addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
   symlinkSync(etcd.etcdctl, join(lab.dir, "etcdctl"));
-  for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy"])
+  for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy", "examples"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
-  const shell = new Shell(lab, place, { ...PATIENT_VARIABLES, PATH: path.join(":"), NEWEST_ETCD });
+  const shell = new Shell(lab, place, { ...variables, PATH: path.join(":") });
   const surprise = await typeInto(shell, markdown);
   if (surprise !== undefined) console.error(readLogTails(lab));
   return surprise;

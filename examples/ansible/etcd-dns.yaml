@@ -1,0 +1,61 @@
+# Publishes the hosts of the group `etcd` in DNS, and sets `etcd_domain` on them, for --discovery-srv.
+# `quorate docs discovery/dns-as-code` explains its variables. With --check, it never edits a live token, but it creates a missing one.
+- name: Publish the etcd cluster in DNS
+  hosts: etcd
+  gather_facts: false
+  become: false
+  vars:
+    # This is the whole group, even with --limit.
+    names: "{{ groups.etcd | map('extract', hostvars, 'inventory_hostname_short') }}"
+    peer_urls: "{{ groups.etcd | map('extract', hostvars, 'etcd_peer_url') }}"
+    members: "{{ names | zip(peer_urls) | map('join', '=') | list }}"
+    # An empty value resets a setting that you have removed from your inventory.
+    defaults: { client-scheme: "", client-port: "", srv-name: "", label: "" }
+    form: "{{ defaults | combine(quorate_settings | default({}), {'member': members}) }}"
+  tasks:
+    - run_once: true
+      delegate_to: localhost
+      module_defaults:
+        ansible.builtin.uri: { body_format: form-urlencoded, body: "{{ form }}", return_content: true }
+      block:
+        - name: Find or create the token
+          ansible.builtin.uri:
+            url: "{{ quorate_service }}/new"
+            method: POST
+            headers:
+              Idempotency-Key: "{{ quorate_key }}"
+              Authorization: "{{ 'Bearer ' ~ quorate_access_key if quorate_access_key is defined else omit }}"
+          register: token
+          changed_when: >-
+            token.idempotent_replayed | default('') == 'false' or
+            ansible_check_mode and 'was not changed' in token.x_quorate_warning | default('')
+          check_mode: false
+          no_log: true
+
+        - name: Show the service's warnings
+          ansible.builtin.debug: { var: token.x_quorate_warning }
+          when: token.x_quorate_warning is defined
+
+        - name: Set the members
+          ansible.builtin.uri:
+            url: "{{ token.content }}/members"
+            method: PUT
+            headers:
+              Authorization: "{{ 'Bearer ' ~ token.x_quorate_owner_key if token.x_quorate_owner_key is defined else omit }}"
+          register: edit
+          changed_when: edit.json.changed | default(false)
+          no_log: true
+
+        - name: Show what has changed, and the steps that go with it
+          ansible.builtin.debug: { var: edit.json }
+          when: edit is changed
+
+      # no_log hides the secrets, but also the reason for a failure.
+      rescue:
+        - name: Show the error
+          ansible.builtin.fail:
+            msg: "{{ ansible_failed_result.content | default(ansible_failed_result.msg, true) }}"
+
+    - name: Remember the domain
+      ansible.builtin.set_fact:
+        etcd_domain: "{{ token.x_quorate_domain }}"

@@ -1,0 +1,73 @@
+# Publishes an etcd cluster's members in DNS. `quorate docs discovery/dns-as-code` explains how to use this module.
+# A plan never edits a live token, but it creates a missing one. The state contains the keys and the token's URL.
+terraform {
+  required_providers {
+    http = { source = "hashicorp/http", version = "~> 3.4" }
+  }
+}
+
+variable "service" { type = string }      # such as https://discovery.example.com
+variable "members" { type = map(string) } # peer URLs by name
+variable "settings" { default = {} }      # other parameters of /new, such as client-scheme
+variable "key" { sensitive = true }       # from `openssl rand -hex 16`; the token is derived from it
+variable "access_key" {                   # only if the service runs with --new-key
+  sensitive = true
+  default   = ""
+}
+
+locals {
+  # An empty value resets a setting that you have removed from your configuration.
+  settings = merge({ client-scheme = "", client-port = "", srv-name = "", label = "" }, var.settings)
+  form = join("&", concat(
+    [for name, url in var.members : "member=${urlencode("${name}=${url}")}"],
+    [for name, value in local.settings : "${name}=${urlencode(value)}"],
+  ))
+  warning = lookup(data.http.token.response_headers, "X-Quorate-Warning", "")
+}
+
+data "http" "token" {
+  url          = "${var.service}/new"
+  method       = "POST"
+  request_body = local.form
+  request_headers = merge(
+    { Content-Type = "application/x-www-form-urlencoded", Idempotency-Key = var.key },
+    var.access_key == "" ? {} : { Authorization = "Bearer ${var.access_key}" },
+  )
+  lifecycle {
+    postcondition {
+      condition     = self.status_code == 200
+      error_message = self.response_body
+    }
+  }
+}
+
+# The provider cannot send PUT. This runs at every apply, because the service may have been restored since the last one.
+resource "terraform_data" "members" {
+  input            = { members = var.members, settings = var.settings } # shows your changes in the plan
+  triggers_replace = timestamp()
+
+  provisioner "local-exec" {
+    # curl reads the secrets from its input, because other users can see its arguments.
+    command = "printf %s \"$REQUEST\" | curl -sS --fail-with-body --max-time 60 -X PUT --config -"
+    environment = {
+      REQUEST = <<-END
+        url = "${data.http.token.response_body}/members"
+        data = "${local.form}"
+        oauth2-bearer = "${lookup(data.http.token.response_headers, "X-Quorate-Owner-Key", "")}"
+      END
+    }
+  }
+}
+
+check "token_survives_a_loss" {
+  assert {
+    condition     = !strcontains(local.warning, "older than quorate 0.7")
+    error_message = local.warning
+  }
+}
+
+output "domain" { value = data.http.token.response_headers["X-Quorate-Domain"] } # for --discovery-srv
+output "url" {
+  value     = data.http.token.response_body
+  sensitive = true
+}
