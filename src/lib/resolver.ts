@@ -1,9 +1,11 @@
 /** The process's DNS resolver: the servers of `--name-server`, if any, and then the system's. Tests can fake it. */
 
+import type { SrvRecord } from "node:dns";
 import dns, { Resolver } from "node:dns/promises";
 import { isIP, type LookupFunction } from "node:net";
 import { callbackify } from "node:util";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "./errors.ts";
+import { listSearchSuffixes } from "./go/search-list.ts";
 import { type HostPort, joinHostPort } from "./host-port.ts";
 import { sortCopy } from "./sort-copy.ts";
 
@@ -15,7 +17,7 @@ export interface ServiceRecord {
 }
 
 export interface NameResolver {
-  /** Looks up SRV records. @throws if the lookup fails or finds no record. */
+  /** Looks up SRV records, with the system's search list. @throws if the lookup fails or finds no record. */
   services(name: string): Promise<readonly ServiceRecord[]>;
   /** Returns at least one address, in the system's order, or throws. An IP address resolves to itself. */
   addresses(host: string): Promise<readonly string[]>;
@@ -43,9 +45,9 @@ export function useNameServers(servers: readonly HostPort[]): void {
 
 export const systemResolver: NameResolver = {
   async services(name) {
-    const records = await (await openResolver()).resolveSrv(name).catch((error: unknown) => {
+    const records = await searchSrv(await openResolver(), name).catch((error: unknown) => {
       if (nameServers.length === 0 || getErrorCode(error) !== "EREFUSED") throw error;
-      return dns.resolveSrv(name).catch(() => Promise.reject(error));
+      return searchSrv(dns, name).catch(() => Promise.reject(error));
     });
     return records.map(({ priority, name: target, port }) => ({ priority, target, port }));
   },
@@ -54,6 +56,22 @@ export const systemResolver: NameResolver = {
     return served.length > 0 ? served : resolveWithSystem(host);
   },
 };
+
+/**
+ * Tries each suffix of the search list. Like etcd, this goes on after any error.
+ * @throws the error for the name as it was given, because most suffixes have nothing to do with the cluster.
+ */
+async function searchSrv(resolver: Pick<Resolver, "resolveSrv">, name: string): Promise<SrvRecord[]> {
+  let failure: unknown;
+  for (const suffix of await listSearchSuffixes(name)) {
+    try {
+      return await resolver.resolveSrv(name + suffix);
+    } catch (error) {
+      if (suffix === "") failure = error;
+    }
+  }
+  throw failure;
+}
 
 /** Resolves a host as other programs on this machine do, without `--name-server`. */
 export async function resolveWithSystem(host: string): Promise<readonly string[]> {

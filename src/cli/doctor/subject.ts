@@ -4,6 +4,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { isIP } from "node:net";
+import { isHashedLabel } from "#discovery/rules/domain-name.ts";
 import { isJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { UsageError } from "#lib/errors.ts";
 import { adviseAsciiDomain } from "#lib/flags/ascii-domain.ts";
@@ -71,14 +72,15 @@ export function readSubject(
       else if (/^https?:\/\/[^/]+\/?$/.test(part)) subject.endpoints.push(part.replace(/\/$/, ""));
       else if (/^(?:\[[\da-f:.]+\]|[\w.-]+):\d+$/i.test(part)) subject.endpoints.push(`http://${part}`);
       else if (isIP(part) === 4) subject.endpoints.push(`http://${part}:2379`);
-      else if (/^[\w-]+(?:\.[\w-]+)+\.?$/.test(part)) subject.domains.push(part);
+      // Any other single word is more likely a mistyped file than a short domain.
+      else if (/^[\w-]+(?:\.[\w-]+)+\.?$/.test(part) || isHashedLabel(part)) subject.domains.push(part);
       else {
         throw new UsageError(
           `${JSON.stringify(hideSecrets(part))} is not a discovery URL, domain, endpoint (http://HOST:PORT), directory or file`,
           {
             advice:
               adviseAsciiDomain(part) ??
-              "put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
+              "write a domain in full, and put a member's command line after --, as in `quorate doctor -- etcd --name infra1 …`",
           },
         );
       }

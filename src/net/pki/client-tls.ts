@@ -117,7 +117,9 @@ export function withAcceptedName(
  */
 export function restrictToDomain(domain: string, tls: ClientTls): ClientTls {
   const suffix = `.${domain.toLowerCase().replace(/\.$/, "")}`;
-  return withAcceptedName(domain, tls, (host) => host.toLowerCase().endsWith(suffix));
+  // A single label such as `dev` is meant for the search list, and strangers own the hosts in that top-level domain.
+  const isShort = !domain.includes(".");
+  return withAcceptedName(domain, tls, (host) => !isShort && host.toLowerCase().endsWith(suffix));
 }
 
 /**

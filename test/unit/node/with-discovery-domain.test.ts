@@ -34,6 +34,12 @@ test("with the system's CAs, a forged SRV target outside the domain cannot use a
   expect(check("other.test", fakeCertificate("d.test"), SRV)).toBeUndefined();
 });
 
+test("a short domain does not admit the hosts of a top-level domain with the same name", () => {
+  expect(check("evil.dev", fakeCertificate("evil.dev"), "--discovery-srv=dev")).toBe("not for dev");
+  expect(check("a.dev.d.test", fakeCertificate("dev"), "--discovery-srv=dev")).toBeUndefined();
+  expect(check("a.lab", fakeCertificate("a.lab"), "--discovery-srv=lab.")).toBeUndefined();
+});
+
 test.each([
   ["without --discovery-srv", []],
   ["with --peer-trusted-ca-file", [SRV, "--peer-trusted-ca-file=ca"]],

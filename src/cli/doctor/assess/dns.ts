@@ -39,7 +39,7 @@ export interface DnsFacts {
   readonly texts?: readonly string[];
 }
 
-const SCHEMES = ["https", "http"] as const;
+export const SCHEMES = ["https", "http"] as const;
 const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
 
 /** Returns a name such as `_etcd-server-ssl-SUFFIX._tcp.DOMAIN`. */

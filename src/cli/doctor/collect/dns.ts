@@ -2,21 +2,25 @@
 
 import type { Resolver } from "node:dns/promises";
 import { getErrorCode } from "#lib/errors.ts";
+import { listSearchSuffixes } from "#lib/go/search-list.ts";
 import { describeLookupFailure } from "#lib/resolver.ts";
-import { type DnsFacts, formatSrvName, getSrvRecords, type SrvAnswer } from "../assess/dns.ts";
+import { type DnsFacts, formatSrvName, getSrvRecords, SCHEMES, type SrvAnswer } from "../assess/dns.ts";
 import { openTimedResolver, resolveHost } from "../dns-query.ts";
 import { queryZone } from "./zone.ts";
+
+type DnsQuestion = Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">;
 
 /**
  * Looks up the SRV records and the addresses of their targets.
  * @param ownHosts The hosts of the URLs that the member advertises.
  */
 export async function queryDns(
-  question: Pick<DnsFacts, "domain" | "suffix" | "reader" | "nameServer">,
+  given: DnsQuestion,
   ownHosts: readonly string[],
   timeoutMs: number,
 ): Promise<DnsFacts> {
   const resolver = await openTimedResolver(timeoutMs);
+  const question = await completeDomain(given, resolver);
   const names = { https: formatSrvName("https", question), http: formatSrvName("http", question) };
   const [https, http, zone, texts] = await Promise.all([
     querySrv(resolver, names.https),
@@ -28,6 +32,20 @@ export async function queryDns(
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
   return { ...question, answers: { https, http }, zone, addresses: new Map(addresses), texts: texts.flat() };
+}
+
+/** Completes a short domain from the search list, as a member would. The domain stays as it is if nothing is found. */
+async function completeDomain(given: DnsQuestion, resolver: Resolver): Promise<DnsQuestion> {
+  const suffixes = await listSearchSuffixes(formatSrvName("http", given));
+  if (suffixes.length === 1) return given;
+  for (const suffix of suffixes) {
+    const question = { ...given, domain: given.domain + suffix };
+    const answers = await Promise.all(
+      SCHEMES.map((each) => querySrv(resolver, formatSrvName(each, question))),
+    );
+    if (answers.some(({ type }) => type === "records")) return question;
+  }
+  return given;
 }
 
 async function querySrv(resolver: Resolver, name: string): Promise<SrvAnswer> {

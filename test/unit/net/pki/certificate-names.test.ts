@@ -13,7 +13,16 @@ function certificate(name: string, names: string): X509Certificate {
 describe("host name matching (needs openssl)", () => {
   test("accepts a certificate's DNS names, wildcards and IP addresses, and no others", () => {
     const one = certificate("c", "DNS:a.test,DNS:*.b.test,IP:10.0.0.1,IP:fd00::1");
-    const hosts = ["a.test", "A.TEST", "x.b.test", "10.0.0.1", "fd00::1", "[fd00::1]", "fd00:0::1"];
+    const hosts = [
+      "a.test",
+      "A.TEST",
+      "a.test.",
+      "x.b.test",
+      "10.0.0.1",
+      "fd00::1",
+      "[fd00::1]",
+      "fd00:0::1",
+    ];
     expect(hosts.filter((host) => matchesHost(one, host))).toEqual(hosts);
     const others = ["b.test", "x.y.b.test", "a.test.evil", "10.0.0.2", "fd00::2", "", "c"];
     expect(others.filter((host) => matchesHost(one, host))).toEqual([]);
