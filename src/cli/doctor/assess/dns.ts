@@ -125,29 +125,37 @@ function assessReader({ reader, nameServer }: DnsFacts): readonly Finding[] {
 /** Explains why the resolver returned no records. */
 function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
   const names = SCHEMES.map((scheme) => formatSrvName(scheme, facts));
-  const direct =
-    facts.nameServer &&
-    `check that --name-server ${facts.nameServer} is the discovery service's DNS address, and that \`curl "$URL?domain"\` prints this domain`;
-  const bypass = "; without a delegation, set --name-server to the discovery service's DNS address";
+  const checkPath = adviseOnPath(facts);
   if (failure !== undefined) {
     return error(
       "dns_failing",
       `the SRV lookup for ${facts.domain} failed: ${failure}`,
-      direct ||
-        `check the delegation with \`dig +trace ${names[1]} SRV\`, and check that the resolver in /etc/resolv.conf can reach the name servers${bypass}`,
+      facts.nameServer
+        ? checkPath
+        : `check that the resolver in /etc/resolv.conf works and can reach the name servers, and ${checkPath}`,
     );
   }
   if (facts.texts?.length === 0 && findTokenDomain(facts.domain) === facts.domain)
-    return describeUnknownDomain(
-      facts.domain,
-      direct || `check the delegation with \`dig +trace ${names[1]} SRV\`${bypass}`,
-    );
+    return describeUnknownDomain(facts.domain, checkPath);
   return error(
     "srv_missing",
     `there are no SRV records at ${names.join(" or ")}`,
-    direct ||
-      `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, check the delegation with \`dig +trace ${names[1]} SRV\`${bypass}`,
+    facts.nameServer
+      ? checkPath
+      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, ${checkPath}`,
   );
+}
+
+/** Says how to check that this machine's queries reach the discovery service. */
+function adviseOnPath(facts: DnsFacts): string {
+  const { nameServer, zone } = facts;
+  if (nameServer)
+    return `check that --name-server ${nameServer} is the discovery service's DNS address, and that \`curl "$URL?domain"\` prints this domain`;
+  const forward =
+    "make the resolver forward the zone and exempt it from DNSSEC validation (see `quorate docs reference/dns forwarding`), or set --name-server to the discovery service's DNS address";
+  // Not even the top-level domain has name servers, as with `internal.`, so there can be no delegation.
+  if (zone === undefined) return forward;
+  return `check the delegation with \`dig +trace ${formatSrvName("http", facts)} SRV\`; without a delegation, ${forward}`;
 }
 
 function assessMixture(facts: DnsFacts): readonly Finding[] {

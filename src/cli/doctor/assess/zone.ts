@@ -112,7 +112,7 @@ function* assessResolver(zone: string, server: NameServer, resolver: ResolverVie
       yield error(
         "zone_not_delegated",
         `${zone} does not delegate ${tokenZone}, so queries stop at ${formatNameServer(server)} and never reach the discovery service`,
-        `add an NS record for ${tokenZone} to ${zone}, or forward the zone in the resolver (see \`quorate docs reference/dns forwarding\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
+        `add an NS record for ${tokenZone} to ${zone}, or make the resolver forward the zone and exempt it from DNSSEC validation (see \`quorate docs reference/dns forwarding\`); check with \`dig +norecurse @${server.address} ${tokenZone} NS\``,
       );
     return;
   }
