@@ -19,7 +19,13 @@ import { PublicUrls } from "./access/public-url.ts";
 import type { ManagedCertificate } from "./acme/managed-certificate.ts";
 import { MEMORY_BYTES_MIN } from "./config/memory-plan.ts";
 import type { ServeOptions } from "./config/serve-flags.ts";
-import { chooseHsts, listCaaRecords, listServedZones, warnAboutNameServers } from "./config/zones.ts";
+import {
+  chooseHsts,
+  listCaaRecords,
+  listServedZones,
+  warnAboutNameServers,
+  warnAboutSharedZones,
+} from "./config/zones.ts";
 import { createDnsMetrics, DnsServer } from "./dns/server.ts";
 import { buildZones, type ZoneOptions } from "./dns/zone.ts";
 import { formatZoneFile } from "./dns/zone-file.ts";
@@ -137,6 +143,7 @@ export async function startServing(
       MSG.serviceReady,
     );
     warnAboutNameServers(options, logger);
+    warnAboutSharedZones(options, logger);
     if (options.publicHost !== undefined) logPublicNotices(options.publicHost, options, logger);
     if (certificate !== undefined) closers.push(() => certificate.close());
     certificate?.start();

@@ -35,6 +35,16 @@ export function warnAboutNameServers(options: ServeOptions, logger: Logger): voi
   );
 }
 
+/** Warns about a zone that holds both tokens and claimed domains. Nested names are separate zones, and do no harm. */
+export function warnAboutSharedZones(options: ServeOptions, logger: Logger): void {
+  if (options.listenDns.length === 0) return;
+  for (const zone of options.dnsZones.filter((each) => options.dnsAllowedDomains.includes(each)))
+    logger.warn(
+      `${zone} is in both --dns-zone and --dns-allow-domain, so a claimed domain can replace a custom token's records, ` +
+        "and every new token empties the zone's DNS cache; give the two flags different names",
+    );
+}
+
 // ---- keeping browsers away from the names in `--dns-zone`
 // Anybody can choose where those names point, and a website there could set cookies for the service's host. HSTS makes
 // a browser insist on a certificate, and CAA keeps CAs from issuing one.

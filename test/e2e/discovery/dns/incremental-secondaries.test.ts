@@ -1,7 +1,8 @@
 /** Real BIND and Knot follow a changing zone by IXFR, and always end up with the zone that the service has. */
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { etcd35, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
-import { etcdctl, READY, startMember } from "#test/support/lab/etcd.ts";
+import { etcdctl, READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -118,3 +119,46 @@ test.for(selectRows([knot], [bind]))(
     expect(listTypes(primary)).toContain("axfr");
   },
 );
+
+test("after the store is restored from a recent snapshot, a forced transfer repairs Knot's copy", async (context) => {
+  const [lab, [knotd, [etcd]]] = openLab(context, requireBoth(findProgram(knot.program), TOOLS));
+  const member = { name: "store", clientPort: await getFreePort(), peerPort: await getFreePort(), flags: [] };
+  const store = await startMember(lab, etcd, member);
+  await store.program.waitForOutput(READY);
+  const ctl = (...args: string[]): Promise<string> => etcdctl(lab, etcd, [store.clientUrl], "3", ...args);
+  const port = await getFreePort();
+  const flags = [
+    "--store=etcd",
+    `--store-endpoints=${store.clientUrl}`,
+    `--dns-secondary=127.0.0.1:${port}`,
+    `--dns-allow-domain=${DOMAIN}`,
+  ];
+  const service = await Quorate.start(lab, { flags });
+  const secondary = knot.start(lab, knotd, port, service.dns);
+  const settle = async (): Promise<void> =>
+    expect.poll(() => readZones(lab, `127.0.0.1:${port}`)).toEqual(await readZones(lab, service.dns));
+  for (const zone of [TOKENS, DOMAIN]) await secondary.waitForOutput(knot.serves(zone, "\\d+"));
+  const snapshot = join(lab.dir, "snapshot.db");
+  await ctl("snapshot", "save", snapshot);
+  await changeZones(service, 1, () => Promise.resolve());
+  await settle();
+
+  await service.program.stop();
+  await store.program.stop("SIGKILL");
+  const dataDir = join(lab.dir, "restored");
+  const identity = [
+    "--name=store",
+    `--initial-cluster=store=${store.peerUrl}`,
+    `--initial-advertise-peer-urls=${store.peerUrl}`,
+  ];
+  await ctl("snapshot", "restore", snapshot, `--data-dir=${dataDir}`, ...identity);
+  await waitUntilReady([await startMember(lab, etcd, { ...member, dataDir })]);
+  await service.restart("SIGTERM");
+  await service.newToken();
+
+  // No front end has seen the restore, so the secondary's serial is now ahead of the service's.
+  await lab.ok("knotc", ["-c", join(lab.dir, "knot/knot.conf"), "zone-retransfer", TOKENS, DOMAIN]);
+  await settle();
+  await changeZones(service, 2, () => Promise.resolve());
+  await settle();
+});

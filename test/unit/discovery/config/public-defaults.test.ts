@@ -173,3 +173,14 @@ test.each([
   expect(chooseHsts(options)).toBe(hsts);
   expect(listCaaRecords(options).flatMap<unknown>(({ data }) => data)).toEqual(issuers);
 });
+
+test.for([
+  { allowed: "D.example.net.", warns: true },
+  { allowed: "example.net,own.d.example.net", warns: false },
+])(
+  "the service warns only if --dns-allow-domain names a --dns-zone itself: $allowed",
+  async ({ allowed, warns }) => {
+    const { log } = await serve("--dns-zone=d.example.net", `--dns-allow-domain=${allowed}`);
+    expect(log().includes("is in both --dns-zone and --dns-allow-domain")).toBe(warns);
+  },
+);
