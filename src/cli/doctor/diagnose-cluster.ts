@@ -15,6 +15,7 @@ import { systemResolver } from "#lib/resolver.ts";
 import type { ClientTls, TlsFiles } from "#net/pki/tls.ts";
 import { findUrlDifference } from "#node/bootstrap/same-urls.ts";
 import type { RemoteCluster } from "#node/peer/cluster-http.ts";
+import { assessClientRecords, type ClientRecord } from "./assess/client-records.ts";
 import { assessDns, type DnsFacts, getSrvRecords } from "./assess/dns.ts";
 import { assessRunningCluster, isMute } from "./assess/health.ts";
 import { assessListing, type TokenListing } from "./assess/listing.ts";
@@ -61,6 +62,7 @@ export interface FoundingPeers {
   readonly listing?: TokenListing | undefined;
   /** The cluster as DNS describes it. */
   readonly records?: readonly SrvMember[];
+  readonly clientRecords?: readonly ClientRecord[] | undefined;
   /** The messages of a signed token, which name the agents. */
   readonly signed?: VerifiedState;
   /** The health of the cluster according to those messages. */
@@ -82,7 +84,13 @@ export function diagnoseToken(
       name,
       url: isResolvable ? url : listedUrl,
     }));
-    return { section, peers, isIncomplete: false, records: facts.members };
+    return {
+      section,
+      peers,
+      isIncomplete: false,
+      records: facts.members,
+      clientRecords: facts.clientRecords,
+    };
   }
   if (facts.type === "found") {
     const values = facts.values.slice(0, Number(facts.size));
@@ -92,8 +100,12 @@ export function diagnoseToken(
       clusterId: undefined,
       members: members.map(({ name, urls }) => ({ name, peerUrls: urls })),
     };
+    // Most clusters with an open token do not use its records, and cannot change them. So only the scheme is compared,
+    // because a wrong port exposes nothing.
+    const scheme = facts.service?.clientScheme;
     return {
       section,
+      clientRecords: scheme === undefined ? [] : [{ scheme }],
       peers: listPeerAddresses(members),
       isIncomplete,
       listing: isIncomplete ? undefined : listing,
@@ -129,7 +141,8 @@ export async function diagnoseDns(
       .filter(({ target }) => facts.addresses.get(target)?.length !== 0)
       .map(({ target, port }) => ({ name: "", url: `${scheme}://${target}:${port}` })),
   );
-  return { section: assessDns(facts, self), peers, isIncomplete: false, records: peers };
+  const { clientRecords } = facts;
+  return { section: assessDns(facts, self), peers, isIncomplete: false, records: peers, clientRecords };
 }
 
 interface Context {
@@ -148,7 +161,7 @@ interface Context {
 
 /** Examines the peers, and then the health of their cluster. */
 export async function diagnosePeers(
-  { peers: known, isIncomplete, startsLate = false, listing, records }: FoundingPeers,
+  { peers: known, isIncomplete, startsLate = false, listing, records, clientRecords = [] }: FoundingPeers,
   context: Context,
   { timeoutMs }: Pick<DiagnoseOptions, "timeoutMs">,
 ): Promise<readonly ReportSection[]> {
@@ -240,6 +253,7 @@ export async function diagnosePeers(
       ...(records?.length && running !== undefined
         ? await assessSrvMembers(records, members, systemResolver)
         : []),
+      ...assessClientRecords(clientRecords, members),
     ],
   };
   return endpoints.length === 0 ? [section] : [section, omitRepeated(health, [section])];

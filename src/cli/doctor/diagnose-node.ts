@@ -244,8 +244,10 @@ async function diagnoseFounders(
     section.findings.some(({ code }) => code === "data_dir_old")
   )
     return found;
+  // The domain may be short, so a host name can go on after it.
+  const infix = `.${domain.replace(/\.$/, "")}.`;
   const hasNames = (data.members?.current ?? []).some(({ urls }) =>
-    urls.some((url) => domain !== "" && getUrlHost(url).endsWith(`.${domain}`)),
+    urls.some((url) => domain !== "" && `${getUrlHost(url)}.`.includes(infix)),
   );
   const condition = hasNames ? `, as long as the members' own names in ${domain} resolve` : "";
   const findings = section.findings.map((finding) =>

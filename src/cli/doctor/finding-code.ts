@@ -21,6 +21,7 @@ export type FindingCode =
   | "certificate_authority"
   | "certificate_unusable"
   | "certificate_wildcard"
+  | "client_srv_differs"
   | "cluster_unreachable"
   | "clusters_differ"
   | "comment_continued"

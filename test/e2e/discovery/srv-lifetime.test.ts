@@ -2,7 +2,7 @@
  * Members that boot with `--discovery-srv` keep the service's host names as their peer URLs. These tests show with real
  * etcd that the names last, and that doctor's advice repairs a cluster that has lost them all the same.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { etcd35, QUORATE, requireBoth } from "#test/support/lab/binaries.ts";
@@ -91,6 +91,48 @@ test("doctor warns a member that boots from the records of a token that expires"
   expect(await examineMember(await service.fetchDomain(await createDnsToken(service)))).not.toHaveProperty(
     "names_expire",
   );
+});
+
+test("after a restore of the service, the advice of `registry copy` and doctor brings newer DNS tokens back", async (context) => {
+  const { lab, place, service, keyFile, startAll, etcdctl } = await openSite(context, "1h");
+  const [dataDir, backup] = [join(lab.dir, "registry"), join(lab.dir, "backup.db")];
+  await lab.ok(QUORATE, ["registry", "backup", "--data-dir", dataDir, backup]);
+  const list = VALUES.map((value) => `member=${value}`).join("&");
+  const create = (): Promise<string> =>
+    service.curl(
+      "--fail-with-body",
+      "-H",
+      `Idempotency-Key: ${"9d41c7e0b2a85f36".repeat(2)}`,
+      "-d",
+      list,
+      "/new",
+    );
+  const url = await create();
+  const domain = await service.fetchDomain(url);
+  const keyless = await createDnsToken(service);
+  const keylessDomain = await service.fetchDomain(keyless);
+  await waitUntilReady(await startAll(domain));
+  await etcdctl("put", "greeting", "hello");
+
+  await service.program.stop();
+  rmSync(dataDir, { recursive: true });
+  const advice = /Idempotency-Key and then PUT \$URL\/members, or .* `quorate token restore`/;
+  const copied = await lab.run(QUORATE, ["registry", "copy", "--from", backup, "--to", dataDir]);
+  expect(copied.output).toMatch(advice);
+  await service.restart("SIGTERM");
+  const restarted = await startAll(domain);
+  await restarted[0]?.program.waitForOutput(/no such host/);
+  for (const target of [url, domain])
+    expect((await lab.run(QUORATE, ["doctor", target], { place })).output).toMatch(advice);
+
+  expect(await create()).toBe(url);
+  await service.curl("--fail-with-body", "-XPUT", "-d", list, `${url}/members`);
+  await waitUntilReady(restarted);
+  expect(await etcdctl("get", "--print-value-only", "greeting")).toBe("hello");
+
+  const asOperator = ["--server", service.url, "--access-key-file", keyFile];
+  await lab.ok(QUORATE, ["token", "restore", keyless, ...VALUES, ...asOperator], { place });
+  expect(await service.fetchDomain(keyless)).toBe(keylessDomain);
 });
 
 test("doctor names a deleted token as the cause, and its advice brings the cluster back", async (context) => {

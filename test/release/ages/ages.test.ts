@@ -154,7 +154,11 @@ describe.each(AGES)("after %s", (_age, days) => {
     expect(await site.resolvePeers(domain)).toEqual([]);
     await site.getMachine("infra2").program.waitForOutput(/no such host/);
     // srv-lifetime.test.ts follows the advice that comes with this error.
-    expectExit(await examine(), 1, /names that no longer resolve, because their token has expired/);
+    expectExit(
+      await examine(),
+      1,
+      /names that do not resolve on this machine, because their token has expired/,
+    );
   });
 
   test.concurrent("a public service has a valid certificate, and its signed clusters get their names back", async (context) => {

@@ -51,7 +51,16 @@ The target becomes usable only after it is verified. If a copy is interrupted, r
 The admin key, ACME account key and certificate in a backup are restored too.
 An SQLite source needs its own size in free space in \`TMPDIR\`, or four times that if it has an older format.
 To copy between etcd clusters with different credentials, go through a directory.
+
+A backup lacks the DNS tokens and edits that are newer, and their clusters lose their quorum without
+those names. Each owner can put them back by repeating /new with the same Idempotency-Key, and then
+\`PUT $URL/members\`. You can also run \`quorate token restore\`. See \`quorate docs discovery/production restore\`.
 `;
+
+const AFTER_RESTORE =
+  "DNS tokens that were created or edited since the backup have lost their names or edits; " +
+  "their owners can repeat /new with the same Idempotency-Key and then PUT $URL/members, or you can run `quorate token restore`; " +
+  "also force a transfer on any DNS secondaries (see `quorate docs discovery/production restore`)";
 
 export const copy = defineCommand({
   flags: FLAGS,
@@ -102,6 +111,7 @@ export const copy = defineCommand({
     // Warn for any source in etcd, because we cannot detect an idle front end there.
     if (live || !("file" in source))
       printNote("later changes to the source are not copied; serve only one of the two registries");
+    else if (source.file === from) printNote(AFTER_RESTORE);
     return 0;
   },
 });

@@ -5,7 +5,13 @@ import { parseUrl } from "#lib/flags/go-url.ts";
 import { plural } from "#lib/plural.ts";
 import { assessSize, error, type Finding, type ReportSection, warning } from "../finding.ts";
 import type { AdvertisedMember } from "../hosts.ts";
-import { describeExpiringNames, describeUnknownDomain, findTokenDomain } from "./token-names.ts";
+import type { ClientRecord } from "./client-records.ts";
+import {
+  describeExpiringNames,
+  describeUnknownDomain,
+  findTokenDomain,
+  RESTORE_DNS_TOKEN,
+} from "./token-names.ts";
 import { adviseOnRebinding, assessZone, describeZone, isWithinDomain, type ObservedZone } from "./zone.ts";
 
 export interface SrvRecord {
@@ -37,17 +43,18 @@ export interface DnsFacts {
   readonly addresses: ReadonlyMap<string, readonly string[]>;
   /** The strings of the domain's TXT records. A discovery service publishes some for every token. */
   readonly texts?: readonly string[];
+  readonly clientRecords?: readonly ClientRecord[];
 }
 
 export const SCHEMES = ["https", "http"] as const;
-const SERVICES = { https: "etcd-server-ssl", http: "etcd-server" } as const;
 
 /** Returns a name such as `_etcd-server-ssl-SUFFIX._tcp.DOMAIN`. */
 export function formatSrvName(
   scheme: "https" | "http",
   { domain, suffix }: Pick<DnsFacts, "domain" | "suffix">,
+  role: "server" | "client" = "server",
 ): string {
-  return `_${SERVICES[scheme]}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
+  return `_etcd-${role}${scheme === "https" ? "-ssl" : ""}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
 }
 
 export const getSrvRecords = (answer: SrvAnswer): readonly SrvRecord[] =>
@@ -142,7 +149,7 @@ function assessAbsence(facts: DnsFacts, failure: string | undefined): Finding {
     `there are no SRV records at ${names.join(" or ")}`,
     facts.nameServer
       ? checkPath
-      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); if the records exist, ${checkPath}`,
+      : `publish one record per member (\`quorate new --domain ${facts.domain} --member NAME=URL\`); ${RESTORE_DNS_TOKEN}; if the records exist, ${checkPath}`,
   );
 }
 

@@ -12,6 +12,8 @@ export interface ServiceFacts {
   readonly fullness?: string | undefined;
   readonly label?: string;
   readonly isPermanent?: boolean | undefined;
+  /** The scheme of the token's client SRV records, if it has any. */
+  readonly clientScheme?: string | undefined;
   /** RFC 3339. */
   readonly expiresAt?: string | undefined;
   /** The founders, with the IDs under which they registered. Undefined until all of them have registered. */

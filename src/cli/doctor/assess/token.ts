@@ -12,8 +12,9 @@ import {
   unchecked,
 } from "../finding.ts";
 import { type AdvertisedMember, assessReach, parseListedMembers } from "../hosts.ts";
+import type { ClientRecord } from "./client-records.ts";
 import { assessTokenService, type ServiceFacts } from "./service.ts";
-import { SEE_REPAIR } from "./token-names.ts";
+import { RESTORE_DNS_TOKEN, SEE_REPAIR } from "./token-names.ts";
 
 export interface DnsTokenFacts {
   readonly type: "dns";
@@ -27,6 +28,7 @@ export interface DnsTokenFacts {
     /** Whether this machine resolves the host of `url`. */
     readonly isResolvable: boolean;
   }[];
+  readonly clientRecords?: readonly ClientRecord[];
 }
 
 export type TokenFacts =
@@ -162,8 +164,8 @@ function explainReadFailure(facts: Exclude<TokenFacts, { type: "found" | "dns" }
     case "unknown":
       return error(
         "token_unknown",
-        "the token does not exist: it has expired, was deleted, or is mistyped",
-        `check the URL; members that booted from this URL restart without it, but for those that booted with --discovery-srv, ${SEE_REPAIR}; if the cluster never formed, ${NEW_TOKEN}`,
+        "the token does not exist: it has expired, was deleted, is mistyped, or was lost with the service's data",
+        `check the URL; ${RESTORE_DNS_TOKEN}; members that booted from this URL restart without it, but for those that booted with --discovery-srv, ${SEE_REPAIR}; if the cluster never formed, ${NEW_TOKEN}`,
       );
     case "foreign":
       return error(

@@ -22,16 +22,28 @@ export async function queryDns(
   const resolver = await openTimedResolver(timeoutMs);
   const question = await completeDomain(given, resolver);
   const names = { https: formatSrvName("https", question), http: formatSrvName("http", question) };
-  const [https, http, zone, texts] = await Promise.all([
+  const [https, http, zone, texts, ...clients] = await Promise.all([
     querySrv(resolver, names.https),
     querySrv(resolver, names.http),
     question.nameServer ? undefined : queryZone(question.domain, { names, resolver, timeoutMs }),
     resolver.resolveTxt(question.domain).catch(() => []),
+    ...SCHEMES.map(async (scheme) => {
+      const answer = await querySrv(resolver, formatSrvName(scheme, question, "client"));
+      return getSrvRecords(answer).map((record) => ({ ...record, scheme }));
+    }),
   ]);
   const targets = [https, http].flatMap(getSrvRecords).map(({ target }) => target);
   const hosts = [...new Set([...targets, ...ownHosts])];
   const addresses = await Promise.all(hosts.map(async (host) => [host, await resolveHost(host)] as const));
-  return { ...question, answers: { https, http }, zone, addresses: new Map(addresses), texts: texts.flat() };
+  return {
+    ...question,
+    answers: { https, http },
+    zone,
+    addresses: new Map(addresses),
+    texts: texts.flat(),
+    // A record for any other host may well lead to a load balancer, with a port of its own.
+    clientRecords: clients.flat().filter(({ target }) => targets.includes(target)),
+  };
 }
 
 /** Completes a short domain from the search list, as a member would. The domain stays as it is if nothing is found. */

@@ -15,6 +15,7 @@ import { computeMemberId, formatId } from "#etcd-api/proto/member-id.ts";
 import { matchesSchema } from "#lib/schema.ts";
 import { UnreachableError } from "#net/client/unreachable-error.ts";
 import { ZonedUrl } from "#net/client/zoned-url.ts";
+import type { ClientRecord } from "../assess/client-records.ts";
 import type { ServiceFacts } from "../assess/service.ts";
 import type { DnsTokenFacts } from "../assess/token.ts";
 import { resolveHost } from "../dns-query.ts";
@@ -53,6 +54,7 @@ export async function queryServiceFacts(token: TokenService, spelling: string): 
       fullness: health.headers["x-quorate-warning"]?.slice(0, REASON_LENGTH_MAX),
       label: status?.label ?? "",
       isPermanent: status?.permanent,
+      clientScheme: status?.domain === undefined ? undefined : status.client_scheme,
       expiresAt: status?.expires_at,
       founders: status?.cluster_id ? { clusterId: status.cluster_id, members: founders } : undefined,
       refusals: status === undefined ? [] : listOpenRefusals(status),
@@ -78,7 +80,26 @@ export async function queryDnsToken(token: TokenService): Promise<DnsTokenFacts 
       return { name, url, listedUrl, isResolvable: addresses.length > 0 };
     },
   );
-  return { type: "dns", domain: status.domain ?? "DOMAIN", members: await Promise.all(members) };
+  const clientRecords = await queryClientRecords(token);
+  return {
+    type: "dns",
+    domain: status.domain ?? "DOMAIN",
+    members: await Promise.all(members),
+    clientRecords,
+  };
+}
+
+/**
+ * Reads the client records from the token's zone file, because this machine's resolver may not know the zone. Any
+ * origin will do. The list is empty if the service is too old to print the file.
+ */
+async function queryClientRecords(token: TokenService): Promise<readonly ClientRecord[]> {
+  const response = await send(token, { method: "GET", query: { zone: "doctor.invalid" } }).catch(
+    requireExpectedError,
+  );
+  if (response instanceof Error) return [];
+  const records = response.body.matchAll(/^_etcd-client(-ssl)?\._tcp\..* SRV \d+ \d+ (\d+) /gm);
+  return Array.from(records, ([, ssl, port]) => ({ scheme: ssl ? "https" : "http", port: Number(port) }));
 }
 
 /**
