@@ -107,7 +107,7 @@ Creates the token again with these members, so that its cluster gets the same DN
 settings that it had, too. The command needs an admin key, and never replaces a live token.
 
 If the service has lost a token that was created with an idempotency key, its owner can get it back
-without you, by repeating that request. See \`quorate docs reference/protocol idempotency-keys\`.
+without you, by repeating that request. See \`quorate docs discovery/dns-as-code\`.
 `,
   examples: ['quorate token restore "$URL" infra0=http://10.0.1.10:2380 --access-key-file admin.key'],
   argumentWords: [],
