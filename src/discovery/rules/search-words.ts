@@ -1,8 +1,11 @@
-/** The console's search, in which every word must occur in a token's hash or fields. */
+/** The console's search, in which every word must occur in a token's hash, its fields or its members' names. */
 import type { TokenCluster } from "./cluster.ts";
 import { hashToken } from "./hash-token.ts";
+import { listCurrentMembers } from "./signed/current-members.ts";
 
-const FIELD = /^(?:label|key|domain|from):./;
+const FIELD = /^(?:label|key|domain|from|member):./;
+/** The search ignores the rest of a longer name, because SQLite stores the text beside the record. */
+const NAME_LENGTH_MAX = 63;
 
 /**
  * Splits a search into words. A word such as `key:team-a` gets a space on each side, so that it only matches a whole
@@ -19,11 +22,18 @@ export function hasWords(cluster: TokenCluster, words: readonly string[]): boole
   return words.every((word) => text.includes(word));
 }
 
-/** Returns a lower-case text such as `HASH label:staging from:10.0.0.1 `. */
-export function buildSearchText({ token, settings, createdBy, createdFrom }: TokenCluster): string {
+/** Returns a lower-case text such as `HASH label:staging from:10.0.0.1 member:infra0 `. */
+export function buildSearchText(cluster: TokenCluster): string {
+  const { token, settings, createdBy, createdFrom } = cluster;
   const names = formatField("label", settings.label) + formatField("key", createdBy);
   const places = formatField("domain", settings.domain) + formatField("from", createdFrom);
-  return `${hashToken(token)}${names}${places} `;
+  const members = listCurrentMembers(cluster).map(({ name }) => formatMemberField(name));
+  return `${hashToken(token)}${names}${places}${members.join("")} `;
+}
+
+/** A name can have spaces, with which a stranger could pass a part of it off as a field such as `key:team-a`. */
+function formatMemberField(name: string): string {
+  return formatField("member", name.slice(0, NAME_LENGTH_MAX).replaceAll(" ", "_"));
 }
 
 function formatField(name: string, value: string | undefined): string {

@@ -240,6 +240,26 @@ test("the pages of the list show every token once", async () => {
   expect(await text(next)).not.toContain("Next page");
 });
 
+test("a search finds the names of registered and listed members, and follows an edit", async () => {
+  const { app, create, createToken, names } = await open();
+  await create("registered", 2, "Web-1", "db-1");
+  const listed = await createToken("?label=listed&member=web-10=http://10.0.0.1:2380");
+  expect((await names("list?search=WEB-1")).toSorted()).toEqual(["listed", "registered"]);
+  expect(await names("list?search=member:web-1")).toEqual(["registered"]);
+  await app.request(`${listed}/members/cache?url=http://10.0.0.2:2380`, { method: "PUT" });
+  await app.request(`${listed}/members/web-10`, { method: "DELETE" });
+  expect(await names("list?search=cache")).toEqual(["listed"]);
+  expect(await names("list?search=web-10")).toEqual([]);
+});
+
+test("a member's name cannot pass for another field in a search, and only its start is searched", async () => {
+  const { create, names } = await open();
+  await create("forged", 2, "x key:ops y", `${"n".repeat(63)}tail`);
+  expect(await names(`list?search=ops+${"n".repeat(63)}`)).toEqual(["forged"]);
+  expect(await names("list?search=key:ops")).toEqual([]);
+  expect(await names("list?search=tail")).toEqual([]);
+});
+
 test("a search opens the token that a URL or DNS name gives, turns others into the hash, and drops a secret", async () => {
   const { create, post, text, firstId } = await open();
   const token = (await create("payments")).slice(1) as Token;
