@@ -155,21 +155,21 @@ export function checkFrontEnds(peers: readonly PeerFrontEnd[] | undefined): Serv
 }
 
 /**
- * Reports the clusters that need attention. On a public service, clusters that were created without a key are mentioned
+ * Reports the tokens that need attention. On a public service, tokens that were created without a key are mentioned
  * but raise no warning, because there are always some broken ones that the operator cannot repair.
  */
-export function checkClusters({ count, ownCount, isReading }: AttentionResult): ServiceCheck {
-  const link: Link = ["Clusters", "admin/list?filter=attention"];
+export function checkTokens({ count, ownCount, isReading }: AttentionResult): ServiceCheck {
+  const link: Link = ["Tokens", "admin/list?filter=attention"];
   const anonymousCount = count - ownCount;
   const note =
     anonymousCount === 0 ? "" : `, not counting ${formatCount(anonymousCount)} created without a key`;
   if (ownCount > 0) {
-    const subject = ownCount === 1 ? "1 cluster needs" : `${formatCount(ownCount)} clusters need`;
+    const subject = ownCount === 1 ? "1 token needs" : `${formatCount(ownCount)} tokens need`;
     const unfinished = isReading ? "; still reading the registry" : "";
     return { link, tone: "warning", summary: `${subject} attention${note}${unfinished}` };
   }
   if (isReading) return { link, tone: "pending", summary: "Reading the registry" };
-  return { link, tone: "good", summary: `No cluster needs attention${note}` };
+  return { link, tone: "good", summary: `No token needs attention${note}` };
 }
 
 /** How long a result stays fresh. The next visit after this time starts another check. */

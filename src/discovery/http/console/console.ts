@@ -37,10 +37,9 @@ import { getRootPath, serveConsolePage } from "./layout.ts";
 import {
   formatListPath,
   type ListView,
-  renderAttentionSection,
-  renderClustersSection,
   renderListPage,
   renderScanNotice,
+  renderTokensSection,
   SEARCH_LENGTH_MAX,
 } from "./list-page.ts";
 import { serveNetworks } from "./networks-page.ts";
@@ -96,9 +95,9 @@ export function createConsole(services: HttpServices): App {
     const own = { ...scanned, tokens: scanned.tokens.slice(0, scanned.ownCount), count: scanned.ownCount };
     const view = await loadListView(services, c, getLinks(c), own, query, OVERVIEW_TOKENS);
     const all = await loadListView(services, c, getLinks(c), own, { ...query, filter: "all" }, PAGE_TOKENS);
-    const clusters = html`${renderAttentionSection(view)}${renderClustersSection(all, view.clusters.length > 0)}`;
+    const tokens = renderTokensSection(view, all);
     const period = getQueryParameters(c).get("period") === "month" ? "month" : "day";
-    return serveConsolePage(c, await overview.render(getRootPath(c), period, scanned, clusters));
+    return serveConsolePage(c, await overview.render(getRootPath(c), period, scanned, tokens));
   });
   app.get("/admin/sign-in", (c) => seeOther(`${getRootPath(c)}admin`));
   app.get("/admin/list", async (c) => {

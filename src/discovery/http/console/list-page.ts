@@ -45,8 +45,9 @@ const REASON_LENGTH_MAX = 100;
 const SCAN_AGE_MS_MIN = 60_000;
 /** A longer list of members' names is truncated. */
 const NAMES_LENGTH_MAX = 60;
-const OVERVIEW_CLUSTERS = 10;
+const OTHER_TOKENS_MAX = 10;
 const FILTER_NAMES = { all: "All", attention: "Needs attention", waiting: "Waiting", complete: "Complete" };
+const NO_TOKENS = html`<p class="empty">There are no tokens yet.</p>`;
 
 /** Returns the list's path and query, relative to the root. */
 export function formatListPath({ filter, search, after }: ListQuery): string {
@@ -60,10 +61,11 @@ export function renderListPage(view: ListView): PageContent {
   const href = (change: Partial<ListQuery>): string =>
     root + formatListPath({ ...query, after: "", ...change });
   const title = "Tokens";
+  const heading = withNewTokenButton(html`<h1>${title}</h1>`, root);
   if (counts.all === 0 && clusters.length === 0)
     return {
       title,
-      main: html`<h1>${title}</h1>${notice}${renderNoTokens(root)}`,
+      main: html`${heading}${notice}${NO_TOKENS}`,
     };
   // The counts ignore the search, so they would contradict its results.
   const count = (filter: TokenFilter): Markup | "" => {
@@ -74,10 +76,10 @@ export function renderListPage(view: ListView): PageContent {
     html`<a href="${href({ filter })}"${filter === query.filter ? html` aria-current="true"` : ""}>${FILTER_NAMES[filter]}${count(filter)}</a>`;
   const nothing =
     query.filter === "attention" && query.search === ""
-      ? "No cluster needs attention."
+      ? "No token needs attention."
       : html`No token matches. <a href="${root}admin/list">Show all tokens</a>`;
-  const main = html`<h1>${title}</h1>${notice}
-<form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
+  const main = html`${heading}${notice}
+<form class="finder" role="search" method="post" action="${root}admin/list"><input type="hidden" name="filter" value="${query.filter}"><label>Search by label, member, key name, address, domain, hash or URL<input type="search" name="search" value="${query.search}" maxlength="${SEARCH_LENGTH_MAX}" placeholder="payments key:team-a" autocomplete="off" autocapitalize="off" spellcheck="false"></label><button>Search</button></form>
 <nav class="views" aria-label="Filters">${FILTERS.map(tab)}</nav>
 ${counts.all === undefined ? html`<p class="hint">This front end is still counting its tokens, so the filters have no numbers yet.</p>` : ""}
 ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing : "Nothing was found in this part of the registry. The next page continues."}</p>` : renderTable(view)}
@@ -85,31 +87,31 @@ ${clusters.length === 0 ? html`<p class="empty">${next === undefined ? nothing :
   return { title, main };
 }
 
-/** Renders the short list on the overview page. It is empty if no cluster needs attention. */
-export function renderAttentionSection(view: ListView): Markup | "" {
-  const { root, query, counts, clusters, next, notice } = view;
-  if (clusters.length === 0) return notice;
+/** Renders the overview's short lists: the tokens that need attention, and then the newest of the others. */
+export function renderTokensSection(attention: ListView, all: ListView): Markup {
+  const { root, now } = all;
+  const others = all.clusters.filter((it) => rankAttention(it, now) === undefined).slice(0, OTHER_TOKENS_MAX);
+  const subheading = attention.clusters.length === 0 ? "" : html`<h3>Other tokens</h3>`;
+  const table = others.length === 0 ? "" : html`${subheading}${renderTable({ ...all, clusters: others })}`;
+  const end =
+    all.counts.all === 0
+      ? NO_TOKENS
+      : html`<p class="pager"><a href="${root}admin/list">Show all tokens</a></p>`;
+  return html`<section aria-labelledby="tokens">${withNewTokenButton(html`<h2 id="tokens">Tokens</h2>`, root)}
+${attention.notice}${renderAttentionList(attention)}${table}${end}</section>`;
+}
+
+function renderAttentionList(view: ListView): Markup | "" {
+  const { root, query, counts, clusters, next } = view;
+  if (clusters.length === 0) return "";
   const total = counts.attention === undefined ? "" : ` ${formatCount(counts.attention)}`;
   const more = html`<p class="pager"><a href="${root}${formatListPath(query)}">Show all${total}</a></p>`;
-  return html`${notice}<section aria-labelledby="attention"><h2 id="attention">${FILTER_NAMES.attention}</h2>${renderTable(view)}${next === undefined ? "" : more}</section>`;
+  return html`<h3>${FILTER_NAMES.attention}</h3>${renderTable(view)}${next === undefined ? "" : more}`;
 }
 
-/** Renders the overview's list of the clusters that need no attention. */
-export function renderClustersSection(view: ListView, followsAttention: boolean): Markup | "" {
-  const { root, now } = view;
-  const clusters = view.clusters
-    .filter((it) => rankAttention(it, now) === undefined)
-    .slice(0, OVERVIEW_CLUSTERS);
-  if (clusters.length === 0 && followsAttention) return "";
-  const content =
-    view.counts.all === 0
-      ? renderNoTokens(root)
-      : html`${clusters.length === 0 ? "" : renderTable({ ...view, clusters })}<p class="pager"><a href="${root}admin/list">Show all clusters</a></p>`;
-  return html`<section aria-labelledby="clusters"><h2 id="clusters">${followsAttention ? "Other clusters" : "Clusters"}</h2>${content}</section>`;
-}
-
-function renderNoTokens(root: string): Markup {
-  return html`<div class="empty"><p>There are no tokens. Each new cluster appears here.</p><a class="button" href="${root}">Create a token</a></div>`;
+/** The button leads to the home page, which has the form. */
+function withNewTokenButton(heading: Markup, root: string): Markup {
+  return html`<div class="heading">${heading}<a class="button" href="${root || "./"}">New token</a></div>`;
 }
 
 /** Returns a cluster's label, or else its domain, or else its members' names. */
@@ -125,16 +127,14 @@ export function renderScanNotice(
   now: number,
 ): Markup | "" {
   if (isReading) {
-    const text = html`Some clusters that need attention may still be missing. <a href="">Reload</a>`;
+    const text = html`Some tokens that need attention may still be missing. <a href="">Reload</a>`;
     return banner("pending", "Reading the registry", text);
   }
   const notes = [
     ...(now - readAt < SCAN_AGE_MS_MIN ? [] : [html`The registry was read ${renderTimeAgo(readAt, now)}. `]),
     ...(count === tokens.length
       ? []
-      : [
-          html`Only the ${formatCount(tokens.length)} most urgent clusters are listed; search to find others.`,
-        ]),
+      : [html`Only the ${formatCount(tokens.length)} most urgent tokens are listed; search to find others.`]),
   ];
   return notes.length === 0 ? "" : html`<p class="hint">${notes}</p>`;
 }
@@ -153,7 +153,7 @@ export function renderStatusBadge(cluster: TokenCluster, now: number): Markup {
 }
 
 function renderTable(view: ListView): Markup {
-  return html`<table class="tokens"><thead><tr><th>Cluster</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
+  return html`<table class="tokens"><thead><tr><th>Token</th><th>Status</th><th>Members</th><th>Created</th></tr></thead><tbody>${view.clusters.map((cluster) => renderRow(cluster, view))}</tbody></table>`;
 }
 
 function renderRow(cluster: TokenCluster, { root, now, links }: ListView): Markup {

@@ -1,4 +1,4 @@
-/** The console's overview page: the clusters, the state of the service, and its activity in the last day or month. */
+/** The console's overview page: the tokens, the state of the service, and its activity in the last day or month. */
 
 import type { X509Certificate } from "node:crypto";
 import { html } from "hono/html";
@@ -15,10 +15,10 @@ import {
   type CheckedZones,
   checkBackup,
   checkCertificate,
-  checkClusters,
   checkDelegation,
   checkFrontEnds,
   checkStorage,
+  checkTokens,
   type ServiceCheck,
   STORAGE_DETAILS,
   ZoneChecks,
@@ -38,14 +38,14 @@ export class OverviewPage {
 
   /**
    * Renders the page. Its links select the period with `?period=`.
-   * @param clusters The lists of clusters, with which the page opens.
+   * @param tokens The lists of tokens, with which the page opens.
    * @throws EnvironmentError if the registry cannot be read.
    */
   async render(
     root: string,
     period: Period,
     attention: AttentionResult,
-    clusters: Markup,
+    tokens: Markup,
   ): Promise<PageContent> {
     const { certificate, discovery, frontEnds, options, signInLink } = this.#services;
     const view = await ActivityView.open(discovery, period);
@@ -57,7 +57,7 @@ export class OverviewPage {
       checkBackup(view.lastBackupAt, signInLink === undefined ? view.since : undefined, now),
       checkStorage(storage),
       checkFrontEnds(frontEnds?.listPeers()),
-      checkClusters(attention),
+      checkTokens(attention),
     ];
     const tabs = Object.entries(PERIOD_NAMES).map(
       ([it, name]) =>
@@ -77,7 +77,7 @@ export class OverviewPage {
     return {
       title: "Overview",
       main: html`${renderVerdict(checks)}
-${clusters}
+${tokens}
 <h2>Service</h2>
 <ul class="members checks" aria-label="Checks">${checks.map((check) => renderCheck(check, root))}</ul>
 <h2>Activity</h2>

@@ -79,8 +79,8 @@ export function renderTokenPage(
   const announced = renderAnnouncementList(cluster, now);
   const clusterPage = root + getTokenPath(cluster).slice(1);
   const main = html`<nav class="crumbs" aria-label="Path"><a href="${root}admin/list">All tokens</a></nav>
-<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the cluster&rsquo;s page</a></p>
-${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This cluster needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
+<h1>${title}</h1><p>${renderStatusBadge(cluster, now)} ${health ? renderReportAge(cluster, health, now) : formatMessageHtml(summarizeMembers(cluster, now))} <a href="${clusterPage}">Open the token&rsquo;s page</a></p>
+${notice}${health && renderProblemsBanner(health, root)}${isOwnFault ? banner("bad", "This token needs attention", formatMessageHtml(toPrintable(formatProblem({ problem: problem.text, advice: problem.advice })))) : ""}
 <dl class="card pairs">${facts.map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
 ${renderMachines("Members", listCurrentMembers(cluster))}${renderMachines("Proxies", listProxies(cluster))}
 ${announced && html`<section><h2>Announced machines</h2>${announced}</section>`}

@@ -45,7 +45,7 @@ async function tour({ open, take }: Visitor, service: Service): Promise<void> {
   await page.getByRole("searchbox").fill("payments");
   await press("Search", "is taken", "search");
   await page.getByRole("searchbox").fill(payments);
-  await press("Search", "This cluster needs attention", "token");
+  await press("Search", "This token needs attention", "token");
   await page.getByLabel("Time to add").selectOption("30 days");
   await press("Extend…", "Extend payments?", "extend");
   await press("Extend token", "Token extended", "extended");

@@ -55,6 +55,17 @@ test("the overview opens with the clusters, by label or members, and proxies are
   expect(await read(`/token?id=${id}`)).toMatch(/>Proxies<.*&lt;m4&gt;/s);
 });
 
+test("the overview calls its list tokens, and offers a new one whatever the list holds", async () => {
+  const { read, createToken, put } = await open();
+  const offer = />Tokens<\/h2><a class="button" href="\.\/">New token</;
+  expect(await read()).toMatch(offer);
+  await put(`${await createToken("?size=3")}/a1`, "infra1=http://10.0.1.11:2380");
+  await expect.poll(() => read()).toContain("Needs attention");
+  expect(await read()).toMatch(offer);
+  await createToken("?size=3");
+  expect((await read()).replaceAll("Clusters completed", "")).not.toMatch(/cluster/i);
+});
+
 test("a service that is younger than two days is not warned about its first backup", () => {
   expect(checkBackup(undefined, DAY_MS, 2 * DAY_MS).tone).toBe("neutral");
 });
@@ -70,7 +81,7 @@ test("on a public service, only clusters that were created with a key change the
   expect(await read()).toMatch(/All systems operational.*not counting 1 created without a key/s);
 
   await put(`/${token}/a1`, "infra1=http://10.0.1.11:2380");
-  expect(await read()).toMatch(/See below: Clusters.*>ours<.*1 cluster needs attention, not counting 1/s);
+  expect(await read()).toMatch(/See below: Tokens.*>ours<.*1 token needs attention, not counting 1/s);
   expect(await read()).not.toContain("theirs");
   expect(await read("/list?filter=attention")).toMatch(/>ours<.*>theirs</s);
 });
