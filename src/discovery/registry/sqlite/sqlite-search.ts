@@ -40,22 +40,25 @@ function prepareDirection(db: Database.Database, isDescending: boolean): SqliteS
   const candidates = db.prepare<[object], RecordRow>(
     `${SELECT_RECORD} WHERE created_index ${beyond} :after AND created_index ${upTo} :end
        AND state = ifnull(:state, state) AND NOT (:skipsOrdinary AND is_ordinary) AND instr(search_text, :word)
+       AND NOT EXISTS (SELECT 1 FROM json_each(:others) WHERE NOT instr(search_text, value))
      ${order}`,
   );
   return (after, query) => {
     const until = windowEnd.get(after, (query.limit === undefined ? WALK_ROWS : WINDOW_ROWS) - 1);
     const end = until ?? (isDescending ? 0 : Number.MAX_SAFE_INTEGER);
     const skipsOrdinary = query.skipsOrdinary || query.refused ? 1 : 0;
-    const filters = { state: query.state ?? null, skipsOrdinary, word: chooseWord(query) };
+    const [word = "", ...others] = listWords(query);
+    const filters = { state: query.state ?? null, skipsOrdinary, word, others: JSON.stringify(others) };
     return { rows: candidates.iterate({ after, end, ...filters }), until };
   };
 }
 
-/** The longest word is likely to exclude the most rows. The caller applies the exact filters to the others. */
-function chooseWord({ label, createdBy, hash = "", words = [] }: Partial<TokenQuery>): string {
+/**
+ * Returns the texts that a matching row must have. The longest comes first, because it is likely to exclude the most rows,
+ * and the query checks it faster than the others. The caller applies the exact filters.
+ */
+function listWords({ label, createdBy, hash = "", words = [] }: Partial<TokenQuery>): readonly string[] {
   const fields = [label ? ` label:${label} ` : "", createdBy ? ` key:${createdBy} ` : ""];
-  const longest = [hash, ...fields, ...words].reduce((most, word) =>
-    word.length > most.length ? word : most,
-  );
-  return longest.toLowerCase();
+  const given = [hash, ...fields, ...words].filter((word) => word !== "");
+  return given.map((word) => word.toLowerCase()).toSorted((a, b) => b.length - a.length);
 }

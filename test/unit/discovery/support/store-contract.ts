@@ -291,6 +291,19 @@ export function describeStoreContract(name: string, createLocation: () => Promis
       expect((await listAll()).map(({ createdIndex }) => createdIndex)).toEqual([2, 3, 5, 6]);
     });
 
+    test("leaves out the clusters that lack any word of a search, so that the caller need not parse them", async () => {
+      const clusters = ["common-one", "common-two"].map((label, at) => ({
+        ...make(at + 1, at + 2),
+        settings: { label },
+      }));
+      store.commit(
+        clusters.map((each) => save(each)),
+        4,
+      );
+      const page = await store.readPage({ limit: 2, words: ["common", "two"] });
+      expect(page.clusters).toEqual(clusters.slice(1));
+    });
+
     test("ends a page inside a long run of tombstones, and continues after it", async () => {
       const clusters = Array.from({ length: 500 }, (_, at) => make(at + 1, at + 2));
       const changes = [

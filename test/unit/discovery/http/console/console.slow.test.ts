@@ -244,7 +244,7 @@ test("a search finds the names of registered and listed members, and follows an 
   const { app, create, createToken, names } = await open();
   await create("registered", 2, "Web-1", "db-1");
   const listed = await createToken("?label=listed&member=web-10=http://10.0.0.1:2380");
-  expect((await names("list?search=WEB-1")).toSorted()).toEqual(["listed", "registered"]);
+  expect(new Set(await names("list?search=WEB-1"))).toEqual(new Set(["listed", "registered"]));
   expect(await names("list?search=member:web-1")).toEqual(["registered"]);
   await app.request(`${listed}/members/cache?url=http://10.0.0.2:2380`, { method: "PUT" });
   await app.request(`${listed}/members/web-10`, { method: "DELETE" });
