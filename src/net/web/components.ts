@@ -16,7 +16,7 @@ const ICONS: Readonly<Record<Tone | "leader", string>> = {
   pending: "M12 6v6.5l4 2.5",
   warning: "M12 6.5v6.5m0 4.4v.1",
   bad: "m8 8 8 8m0-8-8 8",
-  neutral: "M7 12h10",
+  neutral: "M12 11v6.5m0-11v.1",
 };
 
 function icon(tone: keyof typeof ICONS): Markup {
@@ -53,6 +53,18 @@ export function copyable(text: string | Markup, label: string): Markup {
   return html`<div class="command"><pre tabindex="0"><code>${text}</code></pre><button type="button" class="copy" aria-label="${label}">Copy</button></div>`;
 }
 
+// ---- links to the documentation
+
+/** `path` is relative to `docs/`. */
+export type Guide = readonly [title: string, text: string, path: string];
+
+/** @param root The relative path to the site's root. */
+export function guideLinks(root: string, guides: readonly Guide[]): Markup {
+  return html`<nav class="guides" id="guides" aria-label="Guides">${guides.map(
+    ([title, text, path]) => html`<a href="${root}docs/${path}"><b>${title}</b> ${text}</a>`,
+  )}</nav>`;
+}
+
 // ---- tabs made of radio buttons, which work by keyboard and without JavaScript.
 
 export interface Tab {
@@ -62,7 +74,7 @@ export interface Tab {
   readonly content: Markup;
 }
 
-/** @param name The group's name, unique on the page. @param title The group's label for screen readers. */
+/** @param name The group's name, unique on the page. @param title The label before the tabs. */
 export function tabs(name: string, title: string, items: readonly Tab[]): Markup {
   return html`<div class="tabs" id="${name}" role="group" aria-label="${title}">${items.map(
     ({ id, label, content }, at) =>

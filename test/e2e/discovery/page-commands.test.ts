@@ -49,7 +49,7 @@ async function openWorkstation(
   };
 }
 
-test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use", async (context) => {
+test("the commands for this machine form clusters by URL and by DNS while the usual ports are in use, and add a member", async (context) => {
   const { service, copy, run, output } = await openWorkstation(
     context,
     { dns: "127.0.0.1:8053" },
@@ -62,7 +62,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
     string,
   ];
   for (const url of [first, second]) await service.curl("-X", "PUT", "-d", "value=3", `${url}/_config/size`);
-  const createDnsToken = await copy(first, ">DNS SRV<");
+  const createDnsToken = await copy(`${service.url}/?by=members`, ">Or use a shell<");
   const check = async (url: string, client: string): Promise<void> => {
     // `quorate up` suggests this variable.
     const checked = await output(
@@ -90,6 +90,23 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   const listed = /http\S+/.exec(await output(createDnsToken))?.[0] ?? "";
   await startMembers(listed, "zsh", ">DNS SRV<", ">quorate node<");
   await check(listed, "quorate ctl");
+
+  // With --name-server the members know each other by address, so the form asks for the peer URL in both places.
+  const page = await service.curl("-H", "Accept: text/html", listed);
+  const [, add = ""] =
+    /<code>etcdctl (member add [^<]+)<\/code>, with the peer URL that you enter/.exec(page) ?? [];
+  const peerUrl = "http://127.0.0.1:13380";
+  const [ctl] = (await copy(listed, ">quorate ctl<")).split(" endpoint health");
+  const repeat = (command: string) => output(`until ${ctl} ${command}; do sleep 0.5; done`);
+  const added = await repeat(add.replace("NAME", "local4").replace("URL", peerUrl));
+  await service.curl("-d", `name=local4&url=${peerUrl}`, `${listed}/members`);
+  const start = await copy(listed, ">DNS SRV<", ">quorate node<", ">local4<");
+  await run(`${start} --initial-cluster-state existing`).waitForOutput(READY);
+  await repeat(`member promote ${/Member +(\w+) added/.exec(added)?.[1]}`);
+  const diagnosis = await output(`bin/quorate doctor ${listed}`);
+  expect(diagnosis).toMatch(/4 of 4 members answer.*no errors found/s);
+  // An even size is the only fault.
+  expect(diagnosis).not.toMatch(/WARNING: (?!4 members tolerate)/);
 });
 
 test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {

@@ -31,10 +31,12 @@ test("over plain HTTP, another website cannot create a DNS token, but a token's 
 
   const tokenUrl = await (await fetch(service.url + newPath)).text();
   await page.goto(serviceUrl + new URL(tokenUrl).pathname);
-  const form = page.locator("#edit form:visible");
+  await page.getByRole("button", { name: "Add a member" }).click();
+  const form = page.getByRole("dialog");
+  const submit = form.getByRole("button", { name: "Add member" });
   await form.getByLabel("Name").fill("infra1");
   await form.getByLabel("Peer URL").fill("http://10.0.1.11:2380");
-  const [sent] = await Promise.all([page.waitForRequest(/members$/), form.getByRole("button").click()]);
+  const [sent] = await Promise.all([page.waitForRequest(/members$/), submit.click()]);
   await waitForHeadline(page, "Member infra1 added");
   expect(await sent.headerValue("sec-fetch-site")).toBeNull();
   expect(await sent.headerValue("referer")).toBe(`${serviceUrl}/`);

@@ -8,7 +8,7 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { paste } from "#test/support/lab/paste.ts";
 import { getFreePort } from "#test/support/ports.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
-import { descriptor, report } from "#test/unit/discovery/support/signed-messages.ts";
+import { descriptor, member, report } from "#test/unit/discovery/support/signed-messages.ts";
 import { chromiumFound, closeBrowser, launch, visit, waitForHeadline } from "./support/browser.ts";
 import { measureLegibility, SMALL } from "./support/legibility.ts";
 import { type Service, startService } from "./support/service.ts";
@@ -60,6 +60,12 @@ test("the page of a signed token follows the reports, and its main button copies
   await waitForHeadline(page, "The cluster is silent");
   expect(await page.locator("#start pre:visible").textContent()).toMatch(/SECRET@\S+ \S*quorate join$/);
   expect(await page.locator(".primary .copy").getAttribute("aria-label")).toBe("Copy the join command");
+
+  // A full cluster needs no machine, so the command is folded away.
+  await post(report(Date.now(), 2, { members: [1, 2, 3].map((at) => member(at)) }));
+  await page.locator("#start").waitFor({ state: "hidden" });
+  await page.getByText("Add or replace a machine").click();
+  expect(await page.locator("#join pre:visible").textContent()).toMatch(/quorate join$/);
 });
 
 test("a user creates a token and reads its page without JavaScript", async (context) => {
@@ -76,14 +82,17 @@ test("a user creates a token and reads its page without JavaScript", async (cont
 });
 
 test.for(["with", "without"])(
-  "the owner of a DNS token adds, moves and removes a member %s JavaScript",
+  "a user creates a DNS token, and adds, moves and removes a member %s JavaScript",
   async (mode, context) => {
-    const url = await service.createToken("member=infra0=http://10.0.1.10:2380");
-    const page = await visit(context, url, { javaScriptEnabled: mode === "with" });
-    const form = page.locator("#edit form:visible");
+    const page = await visit(context, service.url, { javaScriptEnabled: mode === "with" });
+    await page.getByRole("link", { name: "By its members" }).click();
+    await page.getByLabel("Members").fill("infra0=http://10.0.1.10:2380\n");
+    await page.getByRole("button", { name: "Create token" }).click();
+    await waitForHeadline(page, "1 member listed in DNS");
+    const form = page.getByRole("dialog");
     /** Submits the form, checks the result, and returns the peer URLs on the token's page. */
     const submit = async (headline: string, step: string): Promise<string[]> => {
-      await form.getByRole("button").click();
+      await form.getByRole("button", { name: "member" }).click();
       await waitForHeadline(page, headline);
       expect(await page.locator("main").innerText()).toContain(step);
       await page.getByRole("link", { name: "Back to the token" }).click();
@@ -92,6 +101,7 @@ test.for(["with", "without"])(
       return page.locator("#members .url").allTextContents();
     };
 
+    await page.getByRole("button", { name: "Add a member" }).click();
     await form.getByLabel("Name").fill("infra1");
     await form.getByLabel("Peer URL").fill("http://10.0.1.11:2380");
     expect(await submit("Member infra1 added", "etcdctl member add infra1")).toEqual([
@@ -99,16 +109,14 @@ test.for(["with", "without"])(
       "http://10.0.1.11:2380",
     ]);
 
-    await page.getByRole("radio", { name: "Move", exact: true }).check();
-    await form.getByRole("combobox").selectOption("infra1");
+    await page.getByRole("button", { name: "Move infra1", exact: true }).click();
     await form.getByLabel("Peer URL").fill("http://10.0.1.21:2380");
     expect(await submit("Member infra1 moved", "etcdctl member update")).toEqual([
       "http://10.0.1.10:2380",
       "http://10.0.1.21:2380",
     ]);
 
-    await page.getByRole("radio", { name: "Remove" }).check();
-    await form.getByRole("combobox").selectOption("infra0");
+    await page.getByRole("button", { name: "Remove infra0" }).click();
     expect(await submit("Member infra0 removed", "etcdctl member remove")).toEqual(["http://10.0.1.21:2380"]);
   },
 );
@@ -116,9 +124,8 @@ test.for(["with", "without"])(
 test("a live update of a DNS token's page keeps what the owner has entered", async (context) => {
   const url = await service.createToken("member=b=http://10.0.1.11:2380&member=c=http://10.0.1.12:2380");
   const page = await visit(context, url);
-  const form = page.locator("#edit form:visible");
-  await page.getByRole("radio", { name: "Move", exact: true }).check();
-  await form.getByRole("combobox").selectOption("c");
+  const form = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Move c", exact: true }).click();
   await form.getByLabel("Peer URL").fill("http://10.0.1.22:2380");
   const edits = [
     ["PUT", "a?url=http://10.0.1.10:2380", "3 members"],
@@ -127,9 +134,15 @@ test("a live update of a DNS token's page keeps what the owner has entered", asy
   for (const [method, path, headline] of edits) {
     await fetch(`${url}/members/${path}`, { method });
     await waitForHeadline(page, headline);
-    expect(await form.getByRole("combobox").inputValue()).toBe("c");
-    expect(await form.getByLabel("Peer URL").inputValue()).toBe("http://10.0.1.22:2380");
+    expect(await form.locator("[name=name]").inputValue()).toBe("c");
+    expect(await form.locator(":focus").inputValue()).toBe("http://10.0.1.22:2380");
   }
+  // The form of a member that is gone must not turn into the form of another one.
+  await fetch(`${url}/members/d?url=http://10.0.1.13:2380`, { method: "PUT" });
+  await waitForHeadline(page, "3 members");
+  await fetch(`${url}/members/c`, { method: "DELETE" });
+  await waitForHeadline(page, "2 members");
+  expect(await form.count()).toBe(0);
 });
 
 test("the pages work with the keyboard alone, and a live update keeps the focus", async (context) => {
@@ -187,7 +200,7 @@ test("the service's pages are legible on a phone in light and dark mode", async 
   for (const at of [1, 2, 3]) await service.register(url, `infra${at}`, at);
   const listed = await service.createToken("domain=a.example.com&member=infra0=http://10.0.1.10:2380");
   const page = await visit(context, url, { viewport: SMALL });
-  for (const each of [url, listed, `${service.url}/nothing`, service.url]) {
+  for (const each of [url, listed, `${service.url}/nothing`, service.url, `${service.url}/?by=members`]) {
     await page.goto(each);
     expect(await measureLegibility(page)).toEqual({ faint: [], width: SMALL.width });
   }
@@ -264,7 +277,8 @@ test("the /new form asks for a key, and shows the owner key once", async (contex
   const guarded = await startService([`--new-key=${file}`, "--require-owner-key"]);
   onTestFinished(() => guarded.close());
   const page = await visit(context, `${guarded.url}/new?size=5&label=payments`);
-  expect(await page.locator("input:visible:not([type=radio])").count()).toBe(2);
+  expect(await page.locator("input[name=label]:visible").inputValue()).toBe("payments");
+  expect(await page.locator("input:visible:not([type=radio])").count()).toBe(3);
   const submit = async (typed: string): Promise<void> => {
     await page.locator("[name=key]").fill(typed);
     await page.getByRole("button", { name: "Create token" }).click();

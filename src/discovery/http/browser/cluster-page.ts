@@ -1,4 +1,4 @@
-/** The page of a cluster: registered and missing members, warnings and the next commands to run. */
+/** A token's page. It shows the members and the next step. The rest is in folded sections and in links to the guides. */
 
 import { html } from "hono/html";
 import {
@@ -17,6 +17,7 @@ import { listOpenRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
   assessTokenHealth,
   buildInitialClusterValue,
+  countVacancies,
   getWantedSize,
   hasFoundingEnded,
   hasReported,
@@ -26,6 +27,7 @@ import {
 import { getStoredDescriptor } from "#discovery/rules/signed/stored-messages.ts";
 import { ONE_MACHINE_ONLY } from "#discovery/rules/warnings.ts";
 import { describeRoles } from "#discovery-api/messages/describe-roles.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { ReportedVerdict } from "#discovery-api/signed/reported-health.ts";
 import { formatProblem } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
@@ -36,6 +38,8 @@ import {
   banner,
   copyable,
   formatMessageHtml,
+  type Guide,
+  guideLinks,
   type Markup,
   type Tone,
   tabs,
@@ -44,14 +48,14 @@ import {
 import type { PageContent } from "#net/web/page.ts";
 import { sortByName } from "#net/web/sort-by-name.ts";
 import { renderAnnouncementList } from "./announcement-list.ts";
-import { renderStartSection, renderUseSection } from "./command-sections.ts";
+import { DNS_IS_OFF, renderDigCommand, renderStartSection, renderUseSection } from "./command-sections.ts";
 import {
   getHealthBadgeText,
   renderMemberHealth,
   renderProblemsBanner,
   renderReportAge,
 } from "./health-view.ts";
-import { renderMemberForms } from "./member-forms.ts";
+import { renderAddForm, renderMemberForms } from "./member-forms.ts";
 import { formatJoinVariable } from "./signed-commands.ts";
 import { type CommandContext, formatQuorateCommand, isLocalService } from "./start-commands.ts";
 import { renderDate, renderTimeAgo } from "./time-text.ts";
@@ -67,6 +71,8 @@ export interface ClusterPageData extends CommandContext {
 
 /** The maximum number of rows per list. `?status` returns the complete data. */
 const ROWS_MAX = 50;
+/** The same for a DNS token, each of whose rows has two forms. */
+const EDITABLE_ROWS_MAX = 15;
 /** The maximum number of characters of member text in one list. The row that exceeds it is the last one shown. */
 const LIST_LENGTH_MAX = 4096;
 /** The maximum length of one warning, one refusal or one member's URLs. Longer text is truncated. */
@@ -82,6 +88,29 @@ const REFUSALS_MAX = 3;
  */
 const HEALTH_UNKNOWN = "This service does not know whether the members are running.";
 
+const CLIENTS_GUIDE: Guide = ["Connect an application", "Endpoints and client libraries", "develop/clients"];
+const GUIDES: Readonly<Record<"waiting" | "complete" | "dns" | "signed", readonly Guide[]>> = {
+  waiting: [
+    ["Bootstrap etcd", "With each version of etcd", "discovery/bootstrap-etcd"],
+    ["Boot from DNS instead", "With a token that lists the members", "discovery/bootstrap-etcd#with-dns-srv"],
+  ],
+  complete: [
+    CLIENTS_GUIDE,
+    ["Add a member", "Grow the running cluster", "cluster/by-hand#add-a-member"],
+    [
+      "Extra machines",
+      "When one becomes a proxy",
+      "discovery/how-it-works#why-extra-machines-become-proxies",
+    ],
+  ],
+  dns: [["Change the members", "The steps in the cluster", "discovery/dns-members"]],
+  signed: [
+    CLIENTS_GUIDE,
+    ["Monitor the cluster", "Health, metrics and alerts", "cluster/monitor"],
+    ["Back it up", "Backups and restores", "cluster/backup"],
+  ],
+};
+
 export function renderClusterPage(view: ClusterPageData): PageContent {
   const { cluster } = view;
   if (cluster.kind === "dns") return renderDnsTokenPage(view);
@@ -89,6 +118,7 @@ export function renderClusterPage(view: ClusterPageData): PageContent {
   if (health !== undefined) return renderRunningPage(view, health);
   const registered = listRegisteredVoters(cluster).filter(hasRegistered).length;
   const isComplete = registered === cluster.size;
+  const progress = isComplete ? "complete" : "waiting";
   const [tone, title, detail] = describeProgress(cluster, view.now, registered);
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${cluster.size}" value="${registered}" aria-label="${title}"></progress>
@@ -98,15 +128,16 @@ ${section("members", "Members", renderMembers(cluster, view.now))}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("proxies", "Proxies", renderProxies(view))}
 ${section("start", "Start the members", hasFoundingEnded(cluster, view.now) ? undefined : renderStartSection(cluster, view, view.root))}
-${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
-${section("token", "About this token", renderTokenFacts(view))}
+${section("use", "Use the cluster", renderUseSection(cluster, view))}
 <div class="folds" id="folds">${[
     fold("trouble", "Troubleshoot a missing member", isComplete ? undefined : renderTroubleshooting(view)),
     renderRefusalHistory(view),
     fold("removal", "Remove a registration", renderRemovalCommands(view)),
     fold("result", "Static member list", renderStaticMembers(cluster)),
     fold("dns", "DNS records", renderDnsRecords(view)),
-  ]}</div>`;
+    renderTokenFacts(view),
+  ]}</div>
+${guideLinks(view.root, GUIDES[cluster.kind === "signed" ? "signed" : progress])}`;
   return { title, main };
 }
 
@@ -121,6 +152,8 @@ function renderRunningPage(view: ClusterPageData, health: ReportedVerdict): Page
   const [tone, label] = getHealthBadgeText(health);
   const title = `The cluster is ${label.toLowerCase()}`;
   const detail = html`${voters} of ${plural(size, "member")} ${hasReported(cluster) ? "joined" : "registered"}. ${renderReportAge(cluster, health, view.now)}`;
+  const join = renderStartSection(cluster, view, view.root);
+  const needsMachines = countVacancies(cluster) > 0;
   const main = html`${verdict(tone, title, withLabel(cluster, detail))}
 <progress class="${tone}" max="${size}" value="${voters}" aria-label="Voting members"></progress>
 <div id="notices">${renderProblemsBanner(health, view.root)}${renderRefusals(view, true)}${renderWarnings(view)}</div>
@@ -128,14 +161,19 @@ ${section("address", "", undefined)}
 ${section(
   "members",
   "Members",
-  renderCurrentMembers(cluster, (id) => renderMemberHealth(cluster, health, id)),
+  renderCurrentMembers(cluster, ROWS_MAX, ({ id }) => renderMemberHealth(cluster, health, id)),
 )}
 ${section("announced", "Announced machines", renderAnnouncementList(cluster, view.now))}
 ${section("proxies", "", undefined)}
-${section("start", "Add or replace a machine", renderStartSection(cluster, view, view.root))}
-${section("use", "Use the cluster", renderUseSection(cluster, view, view.root))}
-${section("token", "About this token", renderTokenFacts(view))}
-<div class="folds" id="folds">${renderRefusalHistory(view)}${fold("dns", "DNS records", renderDnsRecords(view))}</div>`;
+${section("start", "Add a machine", needsMachines ? join : undefined)}
+${section("use", "Use the cluster", renderUseSection(cluster, view))}
+<div class="folds" id="folds">${[
+    fold("join", "Add or replace a machine", needsMachines ? undefined : join),
+    renderRefusalHistory(view),
+    fold("dns", "DNS records", renderDnsRecords(view)),
+    renderTokenFacts(view),
+  ]}</div>
+${guideLinks(view.root, GUIDES.signed)}`;
   return { title, main };
 }
 
@@ -143,25 +181,24 @@ ${section("token", "About this token", renderTokenFacts(view))}
 function renderDnsTokenPage(view: ClusterPageData): PageContent {
   const { cluster, domain, root } = view;
   const title = `${plural(cluster.members.length, "member")} listed in DNS`;
+  const powers = view.isProtected ? "anyone with it and the owner key" : "anyone with it";
   const address =
     domain === undefined
-      ? html`<p>This service does not serve DNS. Its operator can turn that on with <code>--listen-dns</code>.</p>`
-      : html`<div class="primary">${copyable(domain, "Copy the domain")}</div><p class="hint">Members and clients pass this to <code>--discovery-srv</code>. It is not a secret.</p>`;
-  const powers = view.isProtected ? "anyone with this URL and the owner key" : "anyone with this URL";
-  const facts = html`${copyable(view.discoveryUrl, "Copy the token\u2019s URL")}<p class="hint">Keep it secret, and do not give it to the members: ${powers} can redirect the cluster and its clients.</p>${renderLifetime(cluster)}`;
+      ? html`<p>${DNS_IS_OFF}</p>`
+      : html`<div class="primary">${copyable(domain, "Copy the domain")}</div><p class="hint">Members and clients pass this to <code>--discovery-srv</code>. Keep the URL of this page secret, because ${powers} can redirect them.</p>`;
   const main = html`${verdict("good", title, withLabel(cluster, HEALTH_UNKNOWN))}
 ${section("address", "Domain", address)}
 <div id="notices">${renderWarnings(view)}</div>
-${section(
-  "members",
-  "Members",
-  renderCurrentMembers(cluster, () => badge("neutral", "Listed")),
-)}
+<section id="members" aria-labelledby="members-heading"><div class="heading"><h2 id="members-heading">Members</h2>${renderAddForm(view)}</div>
+${renderCurrentMembers(cluster, EDITABLE_ROWS_MAX, (member) => renderMemberForms(view, member))}</section>
 ${section("start", "Start the members", renderStartSection(cluster, view, root))}
-${section("use", "Use the cluster", renderUseSection(cluster, view, root))}
-${section("edit", "Change the members", renderMemberForms(cluster, view, root))}
-${section("token", "About this token", facts)}
-<div class="folds" id="folds">${fold("result", "Static member list", renderStaticMembers(cluster))}${fold("dns", "DNS records", renderDnsRecords(view))}</div>`;
+<div class="folds" id="folds">${[
+    fold("use", "Use the cluster", renderUseSection(cluster, view)),
+    fold("result", "Static member list", renderStaticMembers(cluster)),
+    fold("dns", "DNS records", renderDnsRecords(view)),
+    renderTokenFacts(view),
+  ]}</div>
+${guideLinks(root, GUIDES.dns)}`;
   return { title, main };
 }
 
@@ -169,12 +206,17 @@ function withLabel({ settings: { label } }: TokenCluster, detail: Markup | strin
   return label === undefined ? detail : html`<b>${label}</b> · ${detail}`;
 }
 
-function renderCurrentMembers(cluster: TokenCluster, renderState: (id: string) => Markup): Markup {
+function renderCurrentMembers(
+  cluster: TokenCluster,
+  rowsMax: number,
+  renderEnd: (member: ReportedMember) => Markup,
+): Markup {
   const members = listCurrentMembers(cluster);
-  const shown = sortByName(takeFitting(members, formatRowText));
+  const shown = sortByName(takeFitting(members.slice(0, rowsMax), formatRowText));
+  // A row's ID keeps a live update from turning an open form into another member's.
   const rows = shown.map(
     (member) =>
-      html`<li class="here"><b>${member.name || "New member"}</b><span class="url">${formatPeerUrls(member)}</span>${renderState(member.id)}</li>`,
+      html`<li class="here" id="member-${member.id}"><b>${member.name || "New member"}</b><span class="url">${formatPeerUrls(member)}</span>${renderEnd(member)}</li>`,
   );
   return html`<ol class="members">${rows}</ol>${renderMoreLink(members.length - shown.length)}`;
 }
@@ -206,7 +248,7 @@ function section(id: string, heading: string, content: Markup | undefined): Mark
   return html`<section id="${id}" aria-labelledby="${id}-heading"><h2 id="${id}-heading">${heading}</h2>${content}</section>`;
 }
 
-function fold(id: string, summary: string, content: Markup | undefined): Markup | "" {
+function fold(id: string, summary: Markup | string, content: Markup | undefined): Markup | "" {
   return content === undefined
     ? ""
     : html`<details id="${id}"><summary>${summary}</summary>${content}</details>`;
@@ -327,17 +369,21 @@ function renderDiscoveryUrl({ cluster, discoveryUrl, isProtected }: ClusterPageD
   return html`<div class="primary">${copyable(discoveryUrl, "Copy the discovery URL")}</div><p class="hint">Keep it secret: anyone with this URL can ${powers}.</p>`;
 }
 
-function renderTokenFacts({ cluster }: ClusterPageData): Markup {
-  if (cluster.kind !== "signed") return renderLifetime(cluster);
-  const until = isSealed(cluster) ? 0 : getStoredDescriptor(cluster)?.foundUntil;
-  const founding = until ? html` The founding window ends ${renderDate(until)}.` : "";
-  return html`<p class="hint">This is a signed token, so the URL of this page holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding}</p>${renderLifetime(cluster)}`;
+/** Renders a fold whose summary says when the token expires, so that nobody has to open it for that. */
+function renderTokenFacts(view: ClusterPageData): Markup | "" {
+  const expiresAt = getExpiry(view.cluster);
+  const end = expiresAt === undefined ? "never expire" : html`expire ${renderDate(expiresAt)}`;
+  const facts = html`<p>${formatMessageHtml(describeDependents(view.cluster))}</p>${describeTokenUrl(view)}`;
+  return fold("token", html`This token and its DNS names ${end}`, facts);
 }
 
-function renderLifetime(cluster: TokenCluster): Markup {
-  const expiresAt = getExpiry(cluster);
-  const end = expiresAt === undefined ? "never expire" : html`expire ${renderDate(expiresAt)}`;
-  return html`<p class="hint" id="lifetime">This token and its DNS names <b>${end}</b>. ${formatMessageHtml(describeDependents(cluster))}</p>`;
+function describeTokenUrl({ cluster, discoveryUrl }: ClusterPageData): Markup | "" {
+  if (cluster.kind === "open") return "";
+  if (cluster.kind === "dns")
+    return html`<p>You edit the token at this URL. Do not give it to the members.</p>${copyable(discoveryUrl, "Copy the token\u2019s URL")}`;
+  const until = isSealed(cluster) ? 0 : getStoredDescriptor(cluster)?.foundUntil;
+  const founding = until ? html` The founding window ends ${renderDate(until)}.` : "";
+  return html`<p>This is a signed token, so the URL of this page holds no secret. Machines need the join URL instead, which you should never enter in a browser.${founding}</p>`;
 }
 
 function stripQuery(url: string): string {
@@ -376,13 +422,14 @@ function renderRemovalCommands({ cluster, discoveryUrl, isProtected }: ClusterPa
   return html`<p>If a member lost its data after it registered, remove its registration and start it again.</p>${tabs("removed", "Member", items)}`;
 }
 
-function renderDnsRecords({ domain, records }: ClusterPageData): Markup | undefined {
+function renderDnsRecords(view: ClusterPageData): Markup | undefined {
+  const { domain, records } = view;
   const services = records.flatMap((set) => (set.type === "SRV" ? [set] : []));
   const origin = domain === undefined ? undefined : copyable(domain, "Copy the DNS domain");
   if (services.length === 0) return origin;
   // Short names come first, which puts a cluster's own domain before its generated names.
   services.sort((a, b) => a.name.length - b.name.length);
-  return html`${origin}<dl class="records" tabindex="0">${services.map(
+  return html`${origin}${renderDigCommand(view)}<dl class="records" tabindex="0">${services.map(
     ({ name, data }) =>
       html`<dt>${name}</dt>${takeFitting(data, ({ target }) => target).map(({ target, port }) => html`<dd>${target}:${port}</dd>`)}`,
   )}</dl>`;

@@ -1,4 +1,4 @@
-/** The pages with the form that creates a token: the home page and the page for a missing token. */
+/** The pages with the forms that create a token: the home page and the page for a missing token. */
 
 import { html } from "hono/html";
 import type { ServeOptions } from "#discovery/config/serve-flags.ts";
@@ -6,9 +6,20 @@ import type { Tombstone } from "#discovery/rules/cluster.ts";
 import type { ErrorCode } from "#lib/error-codes.ts";
 import { RefusedError } from "#lib/errors.ts";
 import { getQuorum } from "#lib/quorum.ts";
-import { banner, copyable, formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
+import {
+  banner,
+  copyable,
+  formatMessageHtml,
+  guideLinks,
+  type Markup,
+  verdict,
+} from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
 import { ParameterError } from "../parameters.ts";
+import { DNS_IS_OFF } from "./command-sections.ts";
+import { formatListedMember, listExampleMembers } from "./planned-members.ts";
+import { formatNewTokenCommand, HEADERS_FILE } from "./shell-commands.ts";
+import { isLocalService } from "./start-commands.ts";
 import { formatExactDuration, renderDate } from "./time-text.ts";
 
 export interface RejectedForm {
@@ -16,6 +27,9 @@ export interface RejectedForm {
   readonly message: string;
   readonly error: unknown;
 }
+
+/** A cluster starts from its size, with an open token, or from its members, with a DNS token. */
+export type StartFrom = "size" | "members";
 
 const FIELDS = ["size", "key", "label", "domain", "member", "client-port"] as const;
 type Field = (typeof FIELDS)[number];
@@ -45,27 +59,39 @@ export function renderHomePage(
   options: ServeOptions,
   base: string,
   root: string,
+  from: StartFrom,
   rejected?: RejectedForm,
 ): PageContent {
   const title = "Start an etcd cluster";
   return {
     title: rejected === undefined ? title : "Token not created",
     main: html`<h1>${title}</h1>
-<p class="lead">Create a discovery token and start each member with it. The members find each other and form a cluster.</p>
-${renderTokenForm(root, options, rejected)}
+${renderTokenForm(root, options, from, rejected)}
 <section aria-labelledby="shell">
 <h2 id="shell">Or use a shell</h2>
-${copyable(`curl ${options.access.newKeyFile ? '-H "Authorization: Bearer $KEY" ' : ""}"${base}/new?size=${Math.min(USUAL_SIZE, options.maxSize)}"`, "Copy the command that creates a token")}
-<p class="hint">This prints a discovery URL. Open it in a browser to get the start commands.</p>
-<p class="hint">For a cluster that replaces its dead members, create a signed token with <code>quorate new --signed</code>.</p>
+${renderShellCommand(options, base, from)}
 </section>
-<nav class="guides" aria-label="Guides">
-<a href="${root}docs/discovery/bootstrap-etcd"><b>Bootstrap etcd</b> With a token or DNS SRV</a>
-<a href="${root}docs/discovery/production"><b>Host this service</b> TLS, DNS and backups</a>
-<a href="${root}docs/troubleshoot/doctor"><b>Troubleshoot</b> When a cluster does not form</a>
-</nav>
+${guideLinks(root, [
+  ["Bootstrap etcd", "With a token or DNS SRV", "discovery/bootstrap-etcd"],
+  ["Host this service", "TLS, DNS and backups", "discovery/production"],
+  ["Troubleshoot", "When a cluster does not form", "troubleshoot/doctor"],
+])}
 ${renderAboutSection(options)}`,
   };
+}
+
+function renderShellCommand({ access, maxSize }: ServeOptions, base: string, from: StartFrom): Markup {
+  const size = Math.min(USUAL_SIZE, maxSize);
+  const isLocal = isLocalService({ base });
+  const members = from === "members" ? listExampleMembers(size, isLocal) : [];
+  const example = from === "members" && !isLocal ? "Fill in your own names and addresses. " : "";
+  const service = { base, needsKey: access.newKeyFile !== undefined, isProtected: access.requireOwnerKey };
+  const ownerKey = service.isProtected
+    ? html` Keep <code>${HEADERS_FILE}</code>, which has the owner key.`
+    : "";
+  return html`${copyable(formatNewTokenCommand(service, size, members), "Copy the command that creates a token")}
+<p class="hint">${example}The command prints a URL, which you open in a browser to get the start commands.${ownerKey}</p>
+<p class="hint">For a cluster that replaces its dead members, create a signed token with <code>quorate new --signed</code>.</p>`;
 }
 
 /** The page for an unknown, expired or deleted token. */
@@ -91,7 +117,7 @@ export function renderMissingTokenPage(
     main: html`${verdict("neutral", title, detail)}
 <p>A running cluster is not affected, unless it uses this token&rsquo;s DNS names. If it booted with <code>--discovery-srv</code>, its members can no longer find each other, and you have to <a href="${root}docs/troubleshoot/doctor#the-members-dns-names-are-gone">repair it</a>.</p>
 <p>If your cluster has not formed yet, create a new token and start every member with it.</p>
-${renderTokenForm(root, options)}`,
+${renderTokenForm(root, options, "size")}`,
   };
 }
 
@@ -100,17 +126,30 @@ function describeEnd({ isEvicted, reason }: Tombstone): string {
   return reason === "expired" ? "expired" : "was deleted";
 }
 
-function renderTokenForm(root: string, options: ServeOptions, rejected?: RejectedForm): Markup {
-  const hasDns = options.dnsAllowedDomains.length > 0;
-  const field = findInvalidField(rejected);
-  const isInline = field === "domain" || field === "member" ? hasDns : field !== undefined;
-  return html`<form method="post" action="${root}new" class="card">
+function renderTokenForm(
+  root: string,
+  options: ServeOptions,
+  from: StartFrom,
+  rejected?: RejectedForm,
+): Markup {
+  const settings = listSettingFields(options);
+  const shown = [from === "size" ? "size" : "member", "key", ...settings.map(({ name }) => name)];
+  const isInline = shown.includes(findInvalidField(rejected) ?? "");
+  const hasSettings = settings.some(({ name }) => rejected?.input.get(name));
+  const renderChoice = (choice: StartFrom, text: string): Markup =>
+    html`<a href="${root || "./"}?by=${choice}"${choice === from ? html` aria-current="true"` : ""}><b>By its ${choice}</b> ${text}</a>`;
+  return html`<nav class="guides" aria-label="Ways to start a cluster">
+${renderChoice("size", "You do not know the addresses yet. Each member registers with a discovery URL.")}
+${renderChoice("members", "You know the addresses. The members find each other in DNS SRV records.")}
+</nav>
+<form method="post" action="${root}new" class="card">
 ${rejected === undefined || isInline ? "" : banner("bad", "Token not created", formatMessageHtml(rejected.message))}
-${renderSizeField(options, rejected)}
+${from === "size" ? renderSizeField(options, rejected) : renderMembersField(options, rejected)}
 ${options.access.newKeyFile ? renderKeyField(rejected) : ""}
-${renderLabelField(rejected)}
-${hasDns ? renderDnsFields(options, rejected) : ""}
-${renderClientPortField(options, rejected)}
+<details class="fields"${hasSettings ? html` open` : ""}>
+<summary>More options</summary>
+${settings.map((field) => renderSettingField(field, rejected))}
+</details>
 <button>Create token</button>
 </form>`;
 }
@@ -139,41 +178,49 @@ ${renderFieldError("key", rejected)}
 </div>`;
 }
 
-function renderLabelField(rejected: RejectedForm | undefined): Markup {
-  const given = rejected?.input.get("label") ?? "";
-  return html`<details class="fields"${given === "" ? "" : html` open`}>
-<summary>Label (optional)</summary>
-<label>Label <span>Helps the operator find this token.</span>
-<input name="label" value="${given}" placeholder="team-a" autocapitalize="off" spellcheck="false"${renderInvalidAttributes("label", rejected)}></label>
-${renderFieldError("label", rejected)}
-</details>`;
+function renderMembersField({ listenDns }: ServeOptions, rejected: RejectedForm | undefined): Markup {
+  const given = rejected?.input.getAll("member").join("\n") ?? "";
+  const example = listExampleMembers(USUAL_SIZE, false).map(formatListedMember).join("\n");
+  return html`<div class="fields">
+${listenDns.length === 0 ? html`<p>${DNS_IS_OFF}</p>` : ""}
+<label>Members <span>One per line, as <code>NAME=PEER_URL</code>. You can change the list later, and the token never expires.</span>
+<textarea name="member" rows="4" required autocapitalize="off" spellcheck="false" placeholder="${example}"${renderInvalidAttributes("member", rejected)}>${given}</textarea></label>
+${renderFieldError("member", rejected)}
+</div>`;
 }
 
-function renderDnsFields(
-  { dnsAllowedDomains: allowedDomains }: ServeOptions,
+interface SettingField {
+  readonly name: Field;
+  readonly label: string;
+  readonly hint: string;
+  readonly placeholder: string;
+}
+
+function listSettingFields({ dnsAllowedDomains, dnsClientPort }: ServeOptions): readonly SettingField[] {
+  const fields: SettingField[] = [
+    { name: "label", label: "Label", hint: "Helps the operator find this token.", placeholder: "team-a" },
+    {
+      name: "client-port",
+      label: "Client port",
+      hint: "Used in the start commands and the client SRV records.",
+      placeholder: String(dnsClientPort),
+    },
+  ];
+  const [placeholder] = dnsAllowedDomains;
+  if (placeholder !== undefined) {
+    const hint = `Use ${dnsAllowedDomains.join(", ")} or a subdomain. The token then never expires.`;
+    fields.push({ name: "domain", label: "Domain", hint, placeholder });
+  }
+  return fields;
+}
+
+function renderSettingField(
+  { name, label, hint, placeholder }: SettingField,
   rejected: RejectedForm | undefined,
 ): Markup {
-  const domain = rejected?.input.get("domain") ?? "";
-  const members = rejected?.input.getAll("member").join("\n") ?? "";
-  return html`<details class="fields"${domain === "" && members === "" ? "" : html` open`}>
-<summary>DNS discovery (optional)</summary>
-<label>Domain <span>Use ${allowedDomains.join(", ")} or a subdomain.</span>
-<input name="domain" value="${domain}" placeholder="${allowedDomains[0]}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes("domain", rejected)}></label>
-${renderFieldError("domain", rejected)}
-<label>Members <span>One per line. List every member to use <code>--discovery-srv</code>. The token then never expires.</span>
-<textarea name="member" rows="3" spellcheck="false" placeholder="infra1=http://10.0.1.11:2380"${renderInvalidAttributes("member", rejected)}>${members}</textarea></label>
-${renderFieldError("member", rejected)}
-</details>`;
-}
-
-function renderClientPortField({ dnsClientPort }: ServeOptions, rejected: RejectedForm | undefined): Markup {
-  const given = rejected?.input.get("client-port") ?? "";
-  return html`<details class="fields"${given === "" ? "" : html` open`}>
-<summary>Client port (optional)</summary>
-<label>Port <span>Used in the start commands and the client SRV records.</span>
-<input name="client-port" value="${given}" placeholder="${dnsClientPort}" inputmode="numeric"${renderInvalidAttributes("client-port", rejected)}></label>
-${renderFieldError("client-port", rejected)}
-</details>`;
+  return html`<label>${label} <span>${hint}</span>
+<input name="${name}" value="${rejected?.input.get(name) ?? ""}" placeholder="${placeholder}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes(name, rejected)}></label>
+${renderFieldError(name, rejected)}`;
 }
 
 function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefined): Markup | "" {

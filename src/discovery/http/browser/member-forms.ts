@@ -1,54 +1,84 @@
 /** The forms with which the owner of a DNS token edits its members, and the page that shows the result. */
 import { html } from "hono/html";
 import type { TokenCluster } from "#discovery/rules/cluster.ts";
-import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
-import { DNS_TOKEN_TTL_SECONDS } from "#discovery-api/messages/protocol.ts";
 import type { MemberChange } from "#discovery-api/messages/token-status.ts";
-import { formatMessageHtml, type Markup, tabs, verdict } from "#net/web/components.ts";
+import type { ReportedMember } from "#discovery-api/signed/messages.ts";
+import { formatMessageHtml, type Markup, verdict } from "#net/web/components.ts";
 import type { PageContent } from "#net/web/page.ts";
-import { sortByName } from "#net/web/sort-by-name.ts";
+import { getPeerScheme } from "./planned-members.ts";
 import type { CommandContext } from "./start-commands.ts";
 
+export interface FormContext extends CommandContext {
+  readonly cluster: TokenCluster;
+  /** The relative path to the service's root. */
+  readonly root: string;
+}
+
+interface EditForm {
+  /** Unique on the page and stable, so that a live update leaves the form open, with what its user has typed. */
+  readonly id: string;
+  readonly verb: "Add" | "Move" | "Remove";
+  readonly subject: string;
+  /** The steps in the cluster that come before the edit. The page with the result gives the later ones. */
+  readonly before: Markup;
+  readonly fields: Markup;
+}
+
 /**
- * Renders a form for each kind of edit, between the steps that come before and after it.
- * @param root The relative path to the service's root.
+ * Renders the button and the form that add a member. The service cannot tell whether the members know each other by
+ * their names in DNS or by their addresses, as they do with `--name-server`, so the advice covers both.
  */
-export function renderMemberForms(
-  cluster: TokenCluster,
-  { domain = "DOMAIN", isProtected }: CommandContext,
-  root: string,
+export function renderAddForm(context: FormContext): Markup {
+  const { cluster, domain = "DOMAIN" } = context;
+  return renderEditForm(context, {
+    id: "add",
+    verb: "Add",
+    subject: "a member",
+    before: html`<p>First run <code>etcdctl member add NAME --learner --peer-urls URL</code>, with the peer URL that you enter below.</p>
+<p>But if <code>etcdctl member list</code> shows names in this token&rsquo;s domain, give it <code>${getPeerScheme(cluster)}://NAME.${domain}:PORT</code> instead.</p>`,
+    fields: html`<label>Name <input name="name" required autofocus autocapitalize="off" spellcheck="false"></label>${renderUrlField(cluster)}`,
+  });
+}
+
+/** Renders the buttons of a member's row, each with its form. */
+export function renderMemberForms(context: FormContext, { id, name }: ReportedMember): Markup {
+  const nameField = html`<input type="hidden" name="name" value="${name}">`;
+  const move = renderEditForm(context, {
+    id: `move-${id}`,
+    verb: "Move",
+    subject: name,
+    before: html`<p>First stop the member, and move its data to the new machine.</p>`,
+    fields: html`${nameField}${renderUrlField(context.cluster)}`,
+  });
+  const remove = renderEditForm(context, {
+    id: `remove-${id}`,
+    verb: "Remove",
+    subject: name,
+    before: html`<p>First stop the member, and run <code>etcdctl member remove ID</code>, because the others cannot reach it without its name.</p>`,
+    fields: html`${nameField}<input type="hidden" name="remove">`,
+  });
+  // A token's last member cannot be removed.
+  return html`<div class="edits">${move}${context.cluster.members.length > 1 ? remove : ""}</div>`;
+}
+
+function renderUrlField(cluster: TokenCluster): Markup {
+  return html`<label>Peer URL <span>With the new machine&rsquo;s IP address.</span>
+<input name="url" required autofocus placeholder="${getPeerScheme(cluster)}://10.0.1.13:2380" autocapitalize="off" spellcheck="false"></label>`;
+}
+
+/** The form is a popover, which opens and closes without JavaScript. */
+function renderEditForm(
+  { cluster, root, isProtected }: FormContext,
+  { id, verb, subject, before, fields }: EditForm,
 ): Markup {
-  const members = sortByName(listCurrentVoters(cluster));
-  const scheme = /^https:/i.test(members[0]?.peerUrls[0] ?? "") ? "https" : "http";
-  const newName = html`<label>Name <input name="name" required autocapitalize="off" spellcheck="false"></label>`;
-  // An option's ID keeps a live update from turning the selected option into another member.
-  const chooseName = (form: string): Markup =>
-    html`<label>Member <select name="name" required><option value="">Choose a member</option>${members.map(
-      ({ id, name }) => html`<option id="${form}-member-${id}" value="${name}">${name}</option>`,
-    )}</select></label>`;
-  const url = html`<label>Peer URL <span>With the machine&rsquo;s IP address.</span>
-<input name="url" required placeholder="${scheme}://10.0.1.13:2380" autocapitalize="off" spellcheck="false"></label>`;
+  const title = `${verb} ${subject}`;
   const key = isProtected
     ? html`<label>Owner key <input name="key" type="password" autocomplete="off" required></label>`
     : "";
-  const renderForm = (fields: readonly Markup[], button: Markup): Markup =>
-    html`<form method="post" action="${root}${cluster.token}/members" class="card"><div class="fields">${fields}${key}</div>${button}</form>`;
-
-  const add = html`<p>First run <code>etcdctl member add NAME --learner --peer-urls ${scheme}://NAME.${domain}:2380</code>.</p>
-${renderForm([newName, url], html`<button>Add member</button>`)}
-<p>After ${DNS_TOKEN_TTL_SECONDS} seconds, start it with <code>--initial-cluster-state existing</code>, and run <code>etcdctl member promote ID</code>.</p>`;
-  const move = html`<p>First stop the member, and move its data to the new machine.</p>
-${renderForm([chooseName("move"), url], html`<button>Move member</button>`)}
-<p>If its port changes, or <code>etcdctl member list</code> shows its IP address instead of a host name, run <code>etcdctl member update</code>. After ${DNS_TOKEN_TTL_SECONDS} seconds, start it on the new machine.</p>`;
-  const remove = html`<p>First stop the member, and run <code>etcdctl member remove ID</code>, because the others cannot reach it without its name.</p>
-${renderForm([chooseName("remove")], html`<button name="remove">Remove member</button>`)}
-<p>To replace a machine, remove its member, and then add the new one.</p>`;
-  return html`<p class="hint">These forms only change DNS, so each goes with a step in the cluster. Once the first member has started, wait for all founders before you edit. <a href="${root}docs/discovery/dns-members">Follow the guide</a></p>
-${tabs("edit-kind", "Change", [
-  { id: "edit-add", label: "Add", content: add },
-  { id: "edit-move", label: "Move", content: move },
-  { id: "edit-remove", label: "Remove", content: remove },
-])}`;
+  return html`<button class="secondary" popovertarget="${id}" aria-label="${title}">${verb === "Add" ? title : verb}</button><dialog popover id="${id}" class="card" aria-label="${title}"><h3>${title}</h3>
+<p class="hint">This only changes DNS. Once one founder has started, wait for all of them.</p>${before}
+<form method="post" action="${root}${cluster.token}/members"><div class="fields">${fields}${key}</div>
+<div class="actions"><button type="button" class="secondary" popovertarget="${id}">Cancel</button><button${verb === "Remove" ? html` class="danger"` : ""}>${verb} member</button></div></form></dialog>`;
 }
 
 /** @param tokenLink The relative path to the token's page. */

@@ -24,6 +24,7 @@ import {
 } from "#net/web/page.ts";
 import { getNodeBindings, type HttpContext, type HttpServices } from "../context.ts";
 import type { HealthCheck } from "../monitoring.ts";
+import { getQueryParameters } from "../parameters.ts";
 import { getDiscoveryUrl } from "../paths.ts";
 import type { V2Rejection } from "../responses.ts";
 import { ActivityView, PERIOD_NAMES } from "./activity-view.ts";
@@ -49,13 +50,17 @@ const LINKS: readonly Link[] = [
 export class BrowserPages {
   readonly #services: HttpServices;
   readonly #streams = new EventStreams({ topicStreamsMax: CLUSTER_STREAMS_MAX, refreshMs: REFRESH_MS });
-  readonly #documentation = new LazyDocumentation(LINKS, "/");
+  readonly #links: readonly Link[];
+  readonly #documentation: LazyDocumentation;
   readonly #isInstalled = findProgram("quorate") !== undefined;
   readonly #checkHealth: HealthCheck;
   readonly #statusPage: ReturnType<typeof createStatusPage>;
 
   constructor(services: HttpServices, health: HealthCheck) {
     readAssets();
+    const hasConsole = (services.access.adminKeys ?? services.signInLink) !== undefined;
+    this.#links = hasConsole ? [...LINKS, ["Console", "admin"]] : LINKS;
+    this.#documentation = new LazyDocumentation(this.#links, "/");
     this.#checkHealth = health;
     this.#statusPage = createStatusPage(services.discovery);
     this.#services = services;
@@ -64,12 +69,14 @@ export class BrowserPages {
 
   async serveHome(c: HttpContext, status = 200, rejected?: RejectedForm): Promise<Response> {
     const { options, urls } = this.#services;
-    const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), rejected);
-    return respondWithPage(c, withHealth(content, await this.#checkHealth()), { status });
+    const hasMembers = rejected?.input.has("member") ?? getQueryParameters(c).get("by") === "members";
+    const from = hasMembers ? "members" : "size";
+    const content = renderHomePage(options, urls.getBaseUrl(c), getRelativeRoot(c.req.url), from, rejected);
+    return this.#respond(c, withHealth(content, await this.#checkHealth()), { status });
   }
 
   async serveStatus(c: HttpContext): Promise<Response> {
-    return respondWithPage(c, await this.#statusPage(await this.#checkHealth()), { here: "status" });
+    return this.#respond(c, await this.#statusPage(await this.#checkHealth()), { here: "status" });
   }
 
   serveDocumentation(c: HttpContext): Promise<Response> {
@@ -79,7 +86,7 @@ export class BrowserPages {
   /** The redirect is relative, because the browser may use a different address than the members. */
   serveCreated(c: HttpContext, token: Token, ownerKey: string | undefined): Response | Promise<Response> {
     if (ownerKey === undefined) return seeOther(token);
-    return respondWithPage(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
+    return this.#respond(c, renderOwnerKeyPage(getRelativeRoot(c.req.url) + token, ownerKey));
   }
 
   /** Serves a cluster's page, or the reason why its token is missing. */
@@ -90,7 +97,7 @@ export class BrowserPages {
     const failure = await this.#checkHealth();
     const found = await findToken(token);
     if (found.type === "live")
-      return respondWithPage(c, withHealth(this.#renderCluster(c, found.cluster), failure), { isLive: true });
+      return this.#respond(c, withHealth(this.#renderCluster(c, found.cluster), failure), { isLive: true });
     const root = getRelativeRoot(c.req.url);
     const content = renderMissingTokenPage(
       found.tombstone,
@@ -98,7 +105,7 @@ export class BrowserPages {
       this.#services.options,
       isSignedToken(token),
     );
-    return respondWithPage(c, withHealth(content, failure), { status: 404 });
+    return this.#respond(c, withHealth(content, failure), { status: 404 });
   }
 
   /** Tells a cluster's page when to update itself. */
@@ -119,7 +126,7 @@ export class BrowserPages {
   serveEditResult(c: HttpContext, result: MemberChange | V2Rejection): Promise<Response> {
     const status = result instanceof Error ? result.status : 200;
     const tokenLink = getRelativeRoot(c.req.url) + c.req.param("token");
-    return respondWithPage(c, renderEditResult(result, tokenLink), { status });
+    return this.#respond(c, renderEditResult(result, tokenLink), { status });
   }
 
   serveNotFound(c: HttpContext): Promise<Response> {
@@ -127,11 +134,11 @@ export class BrowserPages {
     const content = LIKE_A_TOKEN.test(c.req.path)
       ? renderMissingTokenPage(undefined, root, this.#services.options, false)
       : notFoundPage(root);
-    return respondWithPage(c, content, { status: 404 });
+    return this.#respond(c, content, { status: 404 });
   }
 
   serveError(c: HttpContext, { status, message, headers }: V2Rejection): Promise<Response> {
-    return respondWithPage(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
+    return this.#respond(c, errorPage(status, message, getRelativeRoot(c.req.url)), { status, headers });
   }
 
   #renderCluster(c: HttpContext, cluster: TokenCluster): PageContent {
@@ -149,16 +156,16 @@ export class BrowserPages {
       domain: dns?.getDomain(cluster),
       dnsAddress: dns?.addresses[0],
       isInstalled: this.#isInstalled,
-      needsKey: options.access.newKeyFile !== undefined,
       now: discovery.systemNow(),
     });
   }
-}
 
-function respondWithPage(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
-  // Without any referrer, browsers would hide the origin of our own forms too. This policy still hides the token.
-  const headers = { "Referrer-Policy": "strict-origin", ...more?.headers };
-  return renderPageResponse({ links: LINKS, ...content, root: getRelativeRoot(c.req.url), ...more, headers });
+  #respond(c: HttpContext, content: PageContent, more?: Partial<Page>): Promise<Response> {
+    // Without any referrer, browsers would hide the origin of our own forms too. This policy still hides the token.
+    const headers = { "Referrer-Policy": "strict-origin", ...more?.headers };
+    const root = getRelativeRoot(c.req.url);
+    return renderPageResponse({ links: this.#links, ...content, root, ...more, headers });
+  }
 }
 
 /** Puts a banner above the content if the registry cannot be written. @param failure The health check's result. */
@@ -188,7 +195,7 @@ function renderOwnerKeyPage(tokenLink: string, ownerKey: string): PageContent {
 ${copyable(ownerKey, "Copy the owner key")}
 <p class="hint">You need it to delete the token or a registration, and to edit a DNS token. Members do not need it.</p>
 </section>
-<nav class="guides" aria-label="Next step"><a href="${tokenLink}"><b>Continue to the token</b> Discovery URL and start commands</a></nav>`,
+<nav class="guides" aria-label="Next step"><a href="${tokenLink}"><b>Continue to the token</b> Its URL and the start commands</a></nav>`,
   };
 }
 

@@ -32,6 +32,11 @@ export function isLoopbackUrlHost(host: string): boolean {
   return /^(?:localhost|127\.[\d.]+|\[::1\])$/i.test(host);
 }
 
+/** Returns the scheme of the members' peer URLs, which is http until the first member is known. */
+export function getPeerScheme(cluster: TokenCluster): Scheme {
+  return /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http";
+}
+
 /** Returns members for one machine, on the ports that `seed` selects. */
 export function planLocalMembers(seed: string, count: number): readonly PlannedMember[] {
   const first = FIRST_PORT + (fnvHashText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
@@ -42,6 +47,13 @@ export function planLocalMembers(seed: string, count: number): readonly PlannedM
     clientPort: first + 2 * at + 1,
     peerPort: first + 2 * at + 2,
   }));
+}
+
+/** Returns members for an example. Those for the visitor's own machine can be started as they are. */
+export function listExampleMembers(count: number, isLocal: boolean): readonly PlannedMember[] {
+  return planLocalMembers("example", count).map((member, at) =>
+    isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
+  );
 }
 
 /**
@@ -97,6 +109,11 @@ export function planMissingLocalMembers(
 
 export function formatPlannedPeerUrl({ scheme, host, peerPort }: PlannedMember): string {
   return `${scheme}://${host}:${peerPort}`;
+}
+
+/** Returns the `NAME=PEER_URL` with which a DNS token lists a member. */
+export function formatListedMember(member: PlannedMember): string {
+  return `${member.name}=${formatPlannedPeerUrl(member)}`;
 }
 
 /** The URL is always http, because a member's `scheme` applies only to its peer URL. */

@@ -4,7 +4,12 @@
  */
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
-import { formatPlannedClientUrl, formatPlannedPeerUrl, type PlannedMember } from "./planned-members.ts";
+import {
+  formatListedMember,
+  formatPlannedClientUrl,
+  formatPlannedPeerUrl,
+  type PlannedMember,
+} from "./planned-members.ts";
 
 /** The folder for the data of members on the user's own machine. The README uses it too. */
 export const DEMO_FOLDER = "quorate-demo";
@@ -77,22 +82,18 @@ export function formatStartCommand(
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
 
-/** Returns the command that creates a DNS token. */
-export function formatDnsTokenCommand(
-  service: {
-    readonly base: string;
-    readonly needsKey?: boolean | undefined;
-    readonly isProtected?: boolean | undefined;
-  },
+/** Returns the command that creates a DNS token with the given members, or an open token if there are none. */
+export function formatNewTokenCommand(
+  service: { readonly base: string; readonly needsKey: boolean; readonly isProtected: boolean },
+  size: number,
   members: readonly PlannedMember[],
 ): string {
+  const url = `${service.base}/new${members.length === 0 ? `?size=${size}` : ""}`;
   const key = service.needsKey ? '-H "Authorization: Bearer $KEY" ' : "";
   const headers = service.isProtected ? `-D ${HEADERS_FILE} ` : "";
   const command = joinContinuationLines([
-    `curl ${key}${headers}${quoteForShell(`${service.base}/new`)}`,
-    ...members.map(
-      (member) => `-d ${quoteForShell(`member=${member.name}=${formatPlannedPeerUrl(member)}`)}`,
-    ),
+    `curl ${key}${headers}${quoteForShell(url)}`,
+    ...members.map((member) => `-d ${quoteForShell(`member=${formatListedMember(member)}`)}`),
   ]);
   return service.isProtected ? `(umask 077; ${command})` : command;
 }

@@ -66,11 +66,8 @@ function renderFlags(flags: readonly string[]): Markup {
   return html`${flags.map((flag, at) => html`${at === 0 ? "" : ", "}<code>${flag}</code>`)}`;
 }
 
-/**
- * Renders the commands that check and use the cluster.
- * @param root The relative path to the service's root.
- */
-export function renderClientCommands(cluster: TokenCluster, context: CommandContext, root: string): Markup {
+/** Renders the commands that check and use the cluster. */
+export function renderClientCommands(cluster: TokenCluster, context: CommandContext): Markup {
   const clients = listProtection(cluster, "client");
   const quorate = formatQuorateCommand(context);
   const lines = [
@@ -88,5 +85,5 @@ export function renderClientCommands(cluster: TokenCluster, context: CommandCont
       html`An application gets its certificate from <code>quorate credentials</code>, and never needs the join URL. `,
   ].filter(Boolean);
   return html`<p class="hint">Check the machines, and store a key.</p>${copyable(lines.join("\n"), "Copy the client commands")}
-<p class="hint">${hints}<a href="${root}docs/develop/clients">Connect an application</a></p>`;
+${hints.length === 0 ? "" : html`<p class="hint">${hints}</p>`}`;
 }

@@ -8,26 +8,18 @@ import {
 } from "#discovery/rules/cluster.ts";
 import type { RRset } from "#discovery/rules/dns-records.ts";
 import { getPublishedUrl } from "#discovery/rules/dns-token.ts";
-import { listCurrentVoters } from "#discovery/rules/signed/current-members.ts";
 import { tokenToV3Name } from "#discovery/rules/v3-name.ts";
 import type { HostPort } from "#lib/host-port.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
   fitsOneMachine,
+  getPeerScheme,
   isLoopbackUrlHost,
-  LOCAL_MEMBERS_MAX,
   listKnownMembers,
   type PlannedMember,
-  planLocalMembers,
   planMissingLocalMembers,
 } from "./planned-members.ts";
-import {
-  DEMO_FOLDER,
-  formatDnsTokenCommand,
-  formatLocalStartCommand,
-  formatStartCommand,
-  HEADERS_FILE,
-} from "./shell-commands.ts";
+import { DEMO_FOLDER, formatLocalStartCommand, formatStartCommand } from "./shell-commands.ts";
 
 export interface StartMethod {
   readonly label: string;
@@ -59,8 +51,6 @@ export interface CommandContext {
   readonly defaultClientPort: number;
   /** Whether the service's machine has `quorate` on its PATH. If not, the service probably runs from a clone. */
   readonly isInstalled?: boolean | undefined;
-  /** Whether the service runs with `--new-key`. */
-  readonly needsKey?: boolean | undefined;
   /** Whether deletions need the owner key or an admin key. */
   readonly isProtected?: boolean | undefined;
 }
@@ -80,6 +70,7 @@ const NEWER_VERSIONS =
   "This command also works with etcd 3.6, but etcd 3.7 has no --discovery, and if you set ETCD_DISCOVERY instead, it starts a cluster of its own.";
 const FROM_CLONE = "bin/quorate";
 const TOGETHER = `Run each member’s command in its own terminal. To clean up, press Ctrl-C in each, and delete the folder ${DEMO_FOLDER}.`;
+const LOOPBACK_ONLY = "Other machines cannot reach this discovery URL.";
 
 /** Whether the page's visitor reaches the service on loopback. */
 export function isLocalService({ base }: Pick<CommandContext, "base">): boolean {
@@ -122,19 +113,16 @@ export function listStartMethods(cluster: TokenCluster, context: CommandContext)
   };
   // The service rejects other machines once a member advertises loopback.
   const apart = here && known.length > 0 ? undefined : buildMultiMachineMethod(cluster, context, launches);
-  const dns =
-    context.domain === undefined || known.length > 0 ? undefined : buildNewDnsTokenMethod(cluster, context);
-  if (here && isLocalService(context))
-    return [here, dns, apart && LOOPBACK_ONLY].filter((method) => method !== undefined);
-  return [apart, here, dns].filter((method) => method !== undefined);
+  if (here && apart && isLocalService(context))
+    return [
+      {
+        ...here,
+        hint: `${TOGETHER} ${LOOPBACK_ONLY}`,
+        guide: ["Host the service for them", "discovery/production"],
+      },
+    ];
+  return [apart, here].filter((method) => method !== undefined);
 }
-
-const LOOPBACK_ONLY: StartMethod = {
-  label: "Several machines",
-  hint: "Other machines cannot reach this discovery URL. Run the service on an address that they can reach, and create the token there.",
-  guide: ["Host a discovery service", "discovery/production"],
-  offers: [],
-};
 
 function buildMultiMachineMethod(
   cluster: TokenCluster,
@@ -143,7 +131,7 @@ function buildMultiMachineMethod(
 ): StartMethod {
   const anyMachine: PlannedMember = {
     name: undefined,
-    scheme: /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http",
+    scheme: getPeerScheme(cluster),
     host: "$IP",
     peerPort: 2380,
     clientPort: cluster.settings.clientPort ?? context.defaultClientPort,
@@ -224,32 +212,11 @@ function listDnsMethods(
   );
   const isLocal = fitsOneMachine(cluster, known);
   const where = isLocal ? TOGETHER : "Run each member’s command on its own machine.";
-  const hint = `${where} For a member that joins a running cluster, add --initial-cluster-state existing.`;
+  const hint = `${where} For a member that joins a running cluster, set --initial-cluster-state to existing.`;
   const offers = isLocal
     ? buildLocalCommands([etcd, node], known, cluster, context)
     : [buildPerMemberCommands(etcd, known, hosts), buildPerMemberCommands(node, known)];
   return [{ label: "DNS SRV", hint, guide: getDnsGuide(context), offers }];
-}
-
-function buildNewDnsTokenMethod(
-  { token, size }: FoundingCluster,
-  context: CommandContext,
-): StartMethod | undefined {
-  if (size > LOCAL_MEMBERS_MAX) return undefined;
-  const isLocal = isLocalService(context);
-  const members = planLocalMembers(`${token} by DNS`, size).map((member, at) =>
-    isLocal ? member : { ...member, name: `infra${at + 1}`, host: `10.0.1.${11 + at}`, peerPort: 2380 },
-  );
-  const text = formatDnsTokenCommand(context, members);
-  const ownerKey = context.isProtected
-    ? ` Keep ${HEADERS_FILE}, because it has the owner key that you need to edit or delete that token.`
-    : "";
-  return {
-    label: "DNS SRV",
-    hint: `DNS must list the members before they start, and their names must outlast this token. So create a DNS token that lists them${isLocal ? "" : ", with your own addresses"}, which never expires. Then open the URL that this prints.${ownerKey}`,
-    guide: getDnsGuide(context),
-    offers: [{ program: "curl", commands: [{ name: undefined, text }] }],
-  };
 }
 
 function formatCommand(program: string, quorate: string): string {

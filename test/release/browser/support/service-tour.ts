@@ -57,6 +57,9 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
     await take(name);
   };
   await take("service-home");
+  await page.getByRole("link", { name: "By its members" }).click();
+  await page.getByLabel("Members").waitFor();
+  await take("service-home-members");
   await unfold(page);
   await page.locator("[name=domain]").fill("etcd.example.org");
   await page.locator("[name=member]").fill("infra1=http://10.0.1.11:2380");
@@ -79,19 +82,23 @@ async function tourPublic({ open, take }: Visitor, service: Service): Promise<vo
 
   const listed = [1, 2, 3, 4, 5, 6, 7].map((at) => `member=infra${at}=http://10.0.1.1${at}:2380`).join("&");
   await show("service-dns", await create(listed));
-  const form = page.locator("#edit form:visible");
-  await page.getByRole("radio", { name: "Remove" }).check();
+  await unfold(page);
+  await take("service-dns-unfolded");
+  await page.reload();
+  const form = page.getByRole("dialog");
+  await page.getByRole("button", { name: "Add a member" }).click();
+  await take("service-dns-add");
+  await form.getByRole("button", { name: "Cancel" }).click();
+  await page.getByRole("button", { name: "Remove infra7" }).click();
   await take("service-dns-remove");
-  await form.getByRole("combobox").selectOption("infra7");
-  await form.getByRole("button").click();
+  await form.getByRole("button", { name: "Remove member" }).click();
   await page.getByRole("heading", { name: "Member infra7 removed" }).waitFor();
   await take("service-dns-edited");
   await page.getByRole("link", { name: "Back to the token" }).click();
-  await page.getByRole("radio", { name: "Move", exact: true }).check();
+  await page.getByRole("button", { name: "Move infra1", exact: true }).click();
   await take("service-dns-move");
-  await form.getByRole("combobox").selectOption("infra1");
   await form.getByLabel("Peer URL").fill("http://10.0.1.12:2380");
-  await form.getByRole("button").click();
+  await form.getByRole("button", { name: "Move member" }).click();
   await page.getByRole("heading", { name: "The edit failed" }).waitFor();
   await take("service-dns-edit-failed");
   await show("service-gone", `${service.url}/${"0".repeat(32)}`);
@@ -109,8 +116,6 @@ async function tourLocal({ open, take }: Visitor, service: Service): Promise<voi
   const register = (at: number): Promise<void> =>
     service.register(url, `infra${at}`, at, `127.0.0.1:${at}2380`);
   await take("service-local");
-  await page.getByRole("radio", { name: "DNS SRV" }).check();
-  await take("service-local-dns");
   await register(1);
   await page.reload();
   await take("service-forming");

@@ -137,12 +137,12 @@ test("/new, ?domain, ?status and the page all say how long a token's names last,
   expect(expiring.status.lifetime).toMatch(
     /DNS names expire at 2026-01-02T04:04:05.000Z; .*--discovery-srv stops working .*member=NAME=URL never expires/,
   );
-  expect(expiring.page).toMatch(/DNS names <b>expire <time[^]*--discovery-srv<\/code> stops working/);
+  expect(expiring.page).toMatch(/DNS names expire <time[^]*--discovery-srv<\/code> stops working/);
 
   const permanent = await read("size=1&member=m1=http://10.0.0.1:2380");
   expect(permanent.status).toMatchObject({ permanent: true, members: [{ name: "m1" }] });
   expect(permanent.status).not.toHaveProperty("expires_at");
   expect(permanent.status.members[0]).not.toHaveProperty("registered_at");
   expect(permanent.status.lifetime).toMatch(/never expire; .*for as long as they run/);
-  expect(permanent.page).toMatch(/DNS names <b>never expire<\/b>[^]*for as long as they run/);
+  expect(permanent.page).toMatch(/DNS names never expire[^]*for as long as they run/);
 });

@@ -1,7 +1,10 @@
 /** Browsers get pages, and other clients are unaffected. test/release/browser covers appearance and live updates. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
+import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeConnection, type Harness, openHarness } from "#test/unit/discovery/http/harness.ts";
 import { buildLongValue } from "#test/unit/discovery/support/make.ts";
 
@@ -62,12 +65,12 @@ test("the form creates a token and redirects to its page, or shows the error", a
 
   // Browsers send a multi-line field and an empty field like this.
   const member = "infra0=http://10.0.1.10:2380\r\ninfra1=http://10.0.1.11:2380\r\n";
-  const listed = await send({ size: "2", domain: "a.example.com", member });
+  const listed = await send({ label: "", domain: "a.example.com", member });
   const page = await app.request(`/${listed.headers.get("location")}`, { headers: BROWSER });
   expect(await page.text()).toContain("<h1>2 members listed in DNS</h1>");
-  expect((await send({ size: "2", domain: "b.example.com", member: "" })).status).toBe(303);
+  expect((await send({ size: "2", domain: "b.example.com", label: "" })).status).toBe(303);
 
-  const rejected = await send({ size: "2", domain: "else.test", member: "" });
+  const rejected = await send({ size: "2", domain: "else.test" });
   expect(rejected.status).toBe(403);
   const text = await rejected.text();
   expect(text).toMatch(/role="alert">[^<]*else\.test/);
@@ -177,12 +180,63 @@ async function fetchPage({ app }: Harness, path: string, init: RequestInit = {})
 
 test("a rejected form keeps its input and marks the field at fault", async () => {
   const harness = await openHarness({ allowedDomains: ["example.com"] });
-  const body = new URLSearchParams({ size: "5", domain: "else.test", member: "<a>=http://a:1" });
-  const page = await fetchPage(harness, "/new", { method: "POST", body });
-  expect(page.match(/<form/g)).toHaveLength(1);
-  expect(page).toContain('value="5" checked');
-  expect(page).toMatch(/value="else.test"[^>]* aria-invalid="true"/);
-  expect(page).toContain(">&lt;a&gt;=http://a:1</textarea>");
+  const send = (fields: Record<string, string>): Promise<string> =>
+    fetchPage(harness, "/new", { method: "POST", body: new URLSearchParams(fields) });
+  const bySize = await send({ size: "5", domain: "else.test" });
+  expect(bySize.match(/<form/g)).toHaveLength(1);
+  expect(bySize).toContain('value="5" checked');
+  expect(bySize).toMatch(/value="else.test"[^>]* aria-invalid="true"/);
+  const byMembers = await send({ member: "<a>=http://a:1" });
+  expect(byMembers).toMatch(/aria-invalid="true"[^>]*>&lt;a&gt;=http:\/\/a:1<\/textarea>/);
+  expect(byMembers).not.toContain('name="size"');
+});
+
+test("the home page offers a list of members even if the service allows no domains", async () => {
+  const harness = await openHarness();
+  expect(await fetchPage(harness, "/")).toContain('href="./?by=members"');
+  const page = await fetchPage(harness, "/?by=members");
+  expect(page).toContain('<textarea name="member"');
+  expect(page).toMatch(/curl \S+\/new [^<]*member=local1=[^<]*member=local2=[^<]*member=local3=/);
+  expect(page).not.toMatch(/name="(?:size|domain)"/);
+});
+
+test("the home page's commands save the owner key, if the service issues one", async () => {
+  const harness = await openHarness({ access: { requireOwnerKey: true } });
+  for (const path of ["/", "/?by=members"])
+    expect(await fetchPage(harness, path)).toMatch(/<code>\(umask 077; curl -D token-headers.txt [^<]*\)</);
+});
+
+test("the pages link to the console only if the service has one", async () => {
+  const adminKeyFile = join(createTemporaryFolder(), "admin");
+  writeFileSync(adminKeyFile, "ops admin-secret-0123456789");
+  const link = '<a href="admin">Console</a>';
+  expect(await fetchPage(await openHarness({ access: { adminKeyFile } }), "/")).toContain(link);
+  expect(await fetchPage(await openHarness(), "/")).not.toContain(link);
+});
+
+test("a DNS token's page stays small with many long names, and its last member cannot be removed", async () => {
+  const harness = await openHarness();
+  const members = Array.from(
+    { length: 60 },
+    (_, n) => `member=${"m".repeat(60)}${n}=http://10.0.0.${n + 1}:2380`,
+  );
+  const page = await fetchPage(harness, await harness.createToken(`?${members.join("&")}`));
+  expect(page.length).toBeLessThan(60_000);
+  expect(page).toContain("And 45 more");
+  const single = await fetchPage(harness, await harness.createToken(`?${members[0]}`));
+  expect(single.match(/\w+(?= member<\/button><\/div>)/g)).toEqual(["Add", "Move"]);
+});
+
+test("every link from a page to the documentation leads to a page and a heading that exist", async () => {
+  const harness = await openHarness();
+  const complete = await harness.createToken("?size=1");
+  await harness.put(`${complete}/a1`, "a1=http://10.0.0.1:2380");
+  const listed = await harness.createToken("?member=a=http://10.0.0.1:2380");
+  for (const path of ["/", await harness.createToken(), complete, listed]) {
+    const links = (await fetchPage(harness, path)).matchAll(/href="(docs\/[^"#]+)#?([^"]*)"/g);
+    for (const [, page, heading] of links)
+      expect(await fetchPage(harness, `/${page}`)).toContain(heading ? `id="${heading}"` : "<article");
+  }
 });
 
 test("only a browser may send an empty domain", async () => {
@@ -206,7 +260,7 @@ test("a refusal and the troubleshooting advice are shown until the member has re
   const path = await harness.createToken("?size=2");
   for (const name of ["a1", "a2", "a2"]) await harness.put(`${path}/${name}`, `${name}=http://10.0.0.1:2380`);
   expect(await fetchPage(harness, path)).toMatch(
-    /1 registration rejected.*<b>a2<.*expire <time[^>]+>9 Jan 2026, 03:04 UTC.*Troubleshoot.*curl [^<]*\?status/s,
+    /1 registration rejected.*<b>a2<.*Troubleshoot.*curl [^<]*\?status.*expire <time[^>]+>9 Jan 2026, 03:04 UTC/s,
   );
   harness.clock.now += 1;
   await harness.put(`${path}/a2`, "a2=http://10.0.0.2:2380");
@@ -234,7 +288,9 @@ test("a complete token's page gives the next steps, and does not claim that the 
   await harness.put(`${path}/a2`, "a2=http://[fd00::2]:2380");
   const page = await fetchPage(harness, path);
   expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;10.0.0.1:2379,[fd00::2]:2379&#39;");
-  expect(page).toMatch(/does not know whether the members are running.*endpoint health.*becomes a proxy/s);
+  expect(page).toMatch(
+    /does not know whether the members are running.*endpoint health.*#why-extra-machines-become-proxies/s,
+  );
   expect(page).not.toMatch(/healthy/i);
 });
 

@@ -162,7 +162,7 @@ test("the v2 command has a note for etcd 3.7 that suggests a method the token st
 test("a loopback URL offers this machine first, and never says to run a command on each machine", () => {
   const labels = (cluster: TokenCluster, given: CommandContext): string[] =>
     listStartMethods(cluster, given).map(({ label }) => label);
-  expect(labels(newCluster(3), local)).toEqual(["This machine", "DNS SRV", "Several machines"]);
+  expect(labels(newCluster(3), local)).toEqual(["This machine"]);
   expect(labels(newCluster(3), context)).toEqual(["Several machines", "This machine"]);
   const here = withRegistrations(newCluster(3), request(1, { value: "m1=http://127.0.0.1:12380" }));
   expect(labels(here, context)).toEqual(["This machine"]);
@@ -185,7 +185,6 @@ test("the commands for this machine start only the missing members, on the ports
   expect(
     listKnownMembers(withRegistrations(newCluster(3), ...requests), 2379).map(formatPlannedClientUrl),
   ).toEqual(all.map((each) => each[2]));
-  expect(localText(newCluster(3), "DNS SRV")).not.toContain(all[0]?.[1]);
 });
 
 test("members that are listed on neighbouring ports get client ports that are free", () => {
@@ -264,16 +263,6 @@ test("only a visitor on the machine of a service that runs from a clone gets `bi
   expect(readProgram({ ...context, isInstalled: false })).toBe("quorate");
 });
 
-test("a token that expires offers a DNS token instead of --discovery-srv", () => {
-  const method = listStartMethods(newCluster(3), local).find(({ label }) => label === "DNS SRV");
-  expect(method?.hint).toContain("never expires");
-  expect(JSON.stringify(method)).not.toContain("--discovery-srv");
-  expect(localText(newCluster(3), "DNS SRV")).toMatch(
-    /^curl \S+\/new\S* [^]*member=local1=[^]*member=local2=[^]*member=local3=/,
-  );
-});
-
-test("the command that creates a DNS token saves the owner key, if the service issues one", () => {
-  const [offer] = startCommands(newCluster(3), { ...local, isProtected: true }, "DNS SRV");
-  expect(offer?.commands[0]?.text).toMatch(/^\(umask 077; curl -D token-headers.txt [^]*\)$/);
+test("a token that expires offers no command with --discovery-srv", () => {
+  expect(JSON.stringify(listStartMethods(newCluster(3), local))).not.toContain("--discovery-srv");
 });
