@@ -64,7 +64,7 @@ export const NEW_PARAMETERS = v.object({
     v.array(
       v.pipe(
         v.string(),
-        v.regex(/^[^=]+=./s, "expected NAME=URL, such as member=infra0=http://10.0.1.10:2380"),
+        v.regex(/^[^=]+=./s, "expected NAME=URL, such as infra0=http://10.0.1.10:2380"),
         v.transform(toListedMember),
       ),
     ),
@@ -171,13 +171,10 @@ function admitCreator({ access, rateLimit }: HttpServices, c: HttpContext): Call
 export function readCreateRequest(c: HttpContext): ListEdit {
   const parameters = getAllParameters(c);
   checkSpelling(parameters);
-  // The browser's form sends its optional fields even if they are empty. From a script, an empty member or domain is
-  // an unset variable.
-  const isForm = wantsPage(c);
-  if (isForm) parameters.delete("member", "");
   const given = parseParameters(NEW_PARAMETERS, parameters);
   const settings = toSettings(given, parameters);
-  const hasEmptyDomain = parameters.get("domain") === "" && !isForm;
+  // The browser's form sends its optional field even if it is empty. From a script, an empty domain is an unset variable.
+  const hasEmptyDomain = parameters.get("domain") === "" && !wantsPage(c);
   return {
     size: given.size ?? (given.member.length || DEFAULT_SIZE),
     settings: hasEmptyDomain ? { ...settings, domain: "" } : settings,

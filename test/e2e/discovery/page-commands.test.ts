@@ -13,6 +13,11 @@ import { Quorate, type QuorateOptions } from "#test/support/lab/quorate.ts";
 const OCCUPY = `for (const port of [2379, 2389, 2399, 12379, 22379, 32379].flatMap((port) => [port, port + 1]))
   require("net").createServer((socket) => socket.destroy()).listen(port, () => port === 32380 && console.log("occupied"))`;
 
+/** Creates the files that the commands for HTTPS clients name. */
+const CERTIFY = `bin/quorate pki init && bin/quorate pki client --name root
+bin/quorate pki server --name infra0 --discovery-srv example.com --hosts 10.0.1.10,127.0.0.1
+cp pki/ca.pem . && for end in pem key; do cp pki/infra0-server.$end server.$end; cp pki/root-client.$end client.$end; done`;
+
 interface Workstation {
   readonly service: Quorate;
   /** Returns the first command after the given labels on a token's page. */
@@ -94,7 +99,7 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   // With --name-server the members know each other by address, so the form asks for the peer URL in both places.
   const page = await service.curl("-H", "Accept: text/html", listed);
   const [, add = ""] =
-    /<code>etcdctl (member add [^<]+)<\/code>, with the peer URL that you enter/.exec(page) ?? [];
+    /<code>etcdctl (member add [^<]+)<\/code> with the peer URL that you enter/.exec(page) ?? [];
   const peerUrl = "http://127.0.0.1:13380";
   const [ctl] = (await copy(listed, ">quorate ctl<")).split(" endpoint health");
   const repeat = (command: string) => output(`until ${ctl} ${command}; do sleep 0.5; done`);
@@ -109,14 +114,25 @@ test("the commands for this machine form clusters by URL and by DNS while the us
   expect(diagnosis).not.toMatch(/WARNING: (?!4 members tolerate)/);
 });
 
-test("the DNS and v3 discovery commands on a cluster's page each start a member", async (context) => {
+test("the DNS and v3 discovery commands on a cluster's page each start a member, also with TLS for clients", async (context) => {
   const options = { flags: ["--dns-allow-domain", "example.com"], dns: "127.0.0.1:53", host: "10.0.1.10" };
-  const { service, copy, run } = await openWorkstation(context, options, "127.0.0.1");
+  const { service, copy, run, output } = await openWorkstation(context, options, "127.0.0.1");
 
-  const listed = await service.newToken("size=1&domain=example.com&member=infra0=http://10.0.1.10:2380");
+  const listed = await service.newToken(
+    "domain=example.com&member=infra0=http://10.0.1.10:2380&client-scheme=https",
+  );
+  await output(CERTIFY);
   const byDns = await copy(listed, ">DNS SRV<");
   expect(byDns).toContain("--initial-advertise-peer-urls http://infra0.example.com:2380");
   await run(byDns).waitForOutput(READY);
+  for (const client of [">quorate ctl<", ">etcdctl<"]) {
+    const checked = await output(`PATH=$PWD/bin:$PATH\n${await copy(listed, client)}`);
+    expect(checked).toMatch(/^https:\S+ is healthy.*\nOK\n$/);
+  }
+  const clientUrl = await copy(listed, ">Client URL<");
+  expect(
+    await output(`curl -sS --cacert ca.pem --cert client.pem --key client.key ${clientUrl}/health`),
+  ).toContain('"health":"true"');
   const local = await service.newToken("size=1&member=local=http://127.0.0.1:12380");
   await run(await copy(local, ">DNS SRV<", ">etcd<")).waitForOutput(READY);
 

@@ -87,8 +87,11 @@ test.for(["with", "without"])(
     const page = await visit(context, service.url, { javaScriptEnabled: mode === "with" });
     await page.getByRole("link", { name: "By its members" }).click();
     await page.getByLabel("Members").fill("infra0=http://10.0.1.10:2380\n");
+    await page.getByText("More options").click();
+    await page.getByLabel("Client scheme").selectOption("https");
     await page.getByRole("button", { name: "Create token" }).click();
     await waitForHeadline(page, "1 member listed in DNS");
+    expect(await page.locator("#client-url pre").innerText()).toMatch(/^https:\/\/client\.\S+:2379$/);
     const form = page.getByRole("dialog");
     /** Submits the form, checks the result, and returns the peer URLs on the token's page. */
     const submit = async (headline: string, step: string): Promise<string[]> => {

@@ -12,6 +12,7 @@ import {
   type TokenCluster,
   type TokenMember,
 } from "#discovery/rules/cluster.ts";
+import type { ClientName } from "#discovery/rules/dns-records.ts";
 import { describeDependents } from "#discovery/rules/lifetime.ts";
 import { listOpenRefusals } from "#discovery/rules/refused-registrations.ts";
 import {
@@ -63,6 +64,8 @@ import { renderDate, renderTimeAgo } from "./time-text.ts";
 export interface ClusterPageData extends CommandContext {
   readonly warnings: readonly string[];
   readonly cluster: TokenCluster;
+  /** Undefined if the service does not serve DNS. */
+  readonly clientName: ClientName | undefined;
   /** The relative path to the service's root. */
   readonly root: string;
   /** Milliseconds since 1970. */
@@ -192,6 +195,7 @@ ${section("address", "Domain", address)}
 <section id="members" aria-labelledby="members-heading"><div class="heading"><h2 id="members-heading">Members</h2>${renderAddForm(view)}</div>
 ${renderCurrentMembers(cluster, EDITABLE_ROWS_MAX, (member) => renderMemberForms(view, member))}</section>
 ${section("start", "Start the members", renderStartSection(cluster, view, root))}
+${section("client-url", "Client URL", renderClientUrl(view))}
 <div class="folds" id="folds">${[
     fold("use", "Use the cluster", renderUseSection(cluster, view)),
     fold("result", "Static member list", renderStaticMembers(cluster)),
@@ -200,6 +204,13 @@ ${section("start", "Start the members", renderStartSection(cluster, view, root))
   ]}</div>
 ${guideLinks(root, GUIDES.dns)}`;
   return { title, main };
+}
+
+function renderClientUrl({ clientName }: ClusterPageData): Markup | undefined {
+  if (clientName === undefined) return undefined;
+  if (clientName.url === undefined)
+    return html`<p class="hint">There is no single name for all members, because ${clientName.problem}.</p>`;
+  return html`${copyable(clientName.url, "Copy the client URL")}<p class="hint">A stable name for programs that cannot use SRV records. It does not promise failover.</p>`;
 }
 
 function withLabel({ settings: { label } }: TokenCluster, detail: Markup | string): Markup | string {

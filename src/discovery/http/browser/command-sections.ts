@@ -5,7 +5,7 @@ import { isSealed, type TokenCluster } from "#discovery/rules/cluster.ts";
 import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import { copyable, formatMessageHtml, type Markup, type Tab, tabs } from "#net/web/components.ts";
-import { getPeerScheme, listKnownMembers } from "./planned-members.ts";
+import { getClientScheme, getPeerScheme, listKnownMembers } from "./planned-members.ts";
 import { formatCheckCommands } from "./shell-commands.ts";
 import { renderClientCommands, renderJoinCommand } from "./signed-commands.ts";
 import {
@@ -42,12 +42,18 @@ export function renderStartSection(
   });
   if (methods.length === 0) return undefined;
   // Use tabs even for a single method, whose label is then hidden, so that a live update keeps the selected program.
-  return html`${renderPlainNotice(cluster, root)}${tabs("method", "Run on", methods)}`;
+  return html`${renderTlsNotices(cluster, root)}${tabs("method", "Run on", methods)}`;
 }
 
-function renderPlainNotice(cluster: TokenCluster, root: string): Markup {
-  const hasPeerTls = getPeerScheme(cluster) === "https";
-  return html`<p class="hint" id="unencrypted">With these commands, ${hasPeerTls ? "client" : "all"} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>`;
+/** Says which traffic the commands leave unencrypted, and that they need certificates for the rest. */
+function renderTlsNotices(cluster: TokenCluster, root: string): Markup {
+  const plain = Object.entries({ peer: getPeerScheme(cluster), client: getClientScheme(cluster) })
+    .filter(([, scheme]) => scheme === "http")
+    .map(([side]) => side);
+  const certificates = html`<p class="hint" id="certificates">These commands need <a href="${root}docs/cluster/tls#create-certificates">certificates</a> that are valid for each host name and address in them.</p>`;
+  if (plain.length === 0) return certificates;
+  const isAllPlain = plain.length === 2;
+  return html`<p class="hint" id="unencrypted">With these commands, ${isAllPlain ? "all" : plain} traffic is <b>unencrypted</b>, and anyone who reaches a member can read and change its keys. <a href="${root}docs/cluster/production">A production cluster</a> has mutual TLS.</p>${isAllPlain ? "" : certificates}`;
 }
 
 function buildProgramTab(id: string, { program, note, commands }: StartCommand, advice: Markup): Tab {
@@ -73,16 +79,14 @@ function toElementId(label: string): string {
 export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
   if (!isSealed(cluster)) return undefined;
   if (cluster.kind === "signed") return renderClientCommands(cluster, context);
-  const endpoints = listKnownMembers(cluster, context.defaultClientPort)
-    .map(({ host, clientPort }) => `${host}:${clientPort}`)
-    .slice(0, ENDPOINTS_MAX);
+  const members = listKnownMembers(cluster, context.defaultClientPort).slice(0, ENDPOINTS_MAX);
   const programs = [
     ["quorate ctl", `${formatQuorateCommand(context)} ctl`],
     ["etcdctl", "etcdctl"],
   ].map(([label = "", program = ""]) => ({
     id: `check-${toElementId(label)}`,
     label,
-    content: copyable(formatCheckCommands(program, endpoints), `Copy the commands for ${label}`),
+    content: copyable(formatCheckCommands(program, members), `Copy the commands for ${label}`),
   }));
   return html`<p class="hint">Check the members’ health, and store a key. The service only knows their peer URLs, so change these endpoints if yours differ.</p>${tabs("client", "Client", programs)}`;
 }

@@ -31,7 +31,7 @@ export interface RejectedForm {
 /** A cluster starts from its size, with an open token, or from its members, with a DNS token. */
 export type StartFrom = "size" | "members";
 
-const FIELDS = ["size", "key", "label", "domain", "member", "client-port"] as const;
+const FIELDS = ["size", "key", "label", "domain", "member", "client-port", "client-scheme"] as const;
 type Field = (typeof FIELDS)[number];
 
 const FIELD_BY_CODE: Partial<Record<ErrorCode, Field>> = {
@@ -133,9 +133,10 @@ function renderTokenForm(
   rejected?: RejectedForm,
 ): Markup {
   const settings = listSettingFields(options);
-  const shown = [from === "size" ? "size" : "member", "key", ...settings.map(({ name }) => name)];
+  const settingNames = [...settings.map(({ name }) => name), "client-scheme"];
+  const shown = [from === "size" ? "size" : "member", "key", ...settingNames];
   const isInline = shown.includes(findInvalidField(rejected) ?? "");
-  const hasSettings = settings.some(({ name }) => rejected?.input.get(name));
+  const hasSettings = settingNames.some((name) => rejected?.input.get(name));
   const renderChoice = (choice: StartFrom, text: string): Markup =>
     html`<a href="${root || "./"}?by=${choice}"${choice === from ? html` aria-current="true"` : ""}><b>By its ${choice}</b> ${text}</a>`;
   return html`<nav class="guides" aria-label="Ways to start a cluster">
@@ -149,6 +150,7 @@ ${options.access.newKeyFile ? renderKeyField(rejected) : ""}
 <details class="fields"${hasSettings ? html` open` : ""}>
 <summary>More options</summary>
 ${settings.map((field) => renderSettingField(field, rejected))}
+${renderClientSchemeField(rejected)}
 </details>
 <button>Create token</button>
 </form>`;
@@ -209,7 +211,7 @@ function listSettingFields({ dnsAllowedDomains, dnsClientPort }: ServeOptions): 
   const [placeholder] = dnsAllowedDomains;
   if (placeholder !== undefined) {
     const hint = `Use ${dnsAllowedDomains.join(", ")} or a subdomain. The token then never expires.`;
-    fields.push({ name: "domain", label: "Domain", hint, placeholder });
+    fields.unshift({ name: "domain", label: "Domain", hint, placeholder });
   }
   return fields;
 }
@@ -221,6 +223,13 @@ function renderSettingField(
   return html`<label>${label} <span>${hint}</span>
 <input name="${name}" value="${rejected?.input.get(name) ?? ""}" placeholder="${placeholder}" autocapitalize="off" spellcheck="false"${renderInvalidAttributes(name, rejected)}></label>
 ${renderFieldError(name, rejected)}`;
+}
+
+function renderClientSchemeField(rejected: RejectedForm | undefined): Markup {
+  const given = rejected?.input.get("client-scheme");
+  return html`<label>Client scheme <span>Choose one if clients use TLS and peers do not, or the reverse.</span>
+<select name="client-scheme"${renderInvalidAttributes("client-scheme", rejected)}><option value="">Same as the peer URLs</option>${["http", "https"].map((scheme) => html`<option${scheme === given ? html` selected` : ""}>${scheme}</option>`)}</select></label>
+${renderFieldError("client-scheme", rejected)}`;
 }
 
 function renderInvalidAttributes(field: Field, rejected: RejectedForm | undefined): Markup | "" {

@@ -34,8 +34,8 @@ export function renderAddForm(context: FormContext): Markup {
     id: "add",
     verb: "Add",
     subject: "a member",
-    before: html`<p>First run <code>etcdctl member add NAME --learner --peer-urls URL</code>, with the peer URL that you enter below.</p>
-<p>But if <code>etcdctl member list</code> shows names in this token&rsquo;s domain, give it <code>${getPeerScheme(cluster)}://NAME.${domain}:PORT</code> instead.</p>`,
+    before: html`<p>First run <code>etcdctl member add NAME --learner --peer-urls URL</code> with the peer URL that you enter below.</p>
+<p>But if <code>etcdctl member list</code> shows peer URLs in this token&rsquo;s domain, use this URL instead: <code>${getPeerScheme(cluster)}://NAME.${domain}:PORT</code></p>`,
     fields: html`<label>Name <input name="name" required autofocus autocapitalize="off" spellcheck="false"></label>${renderUrlField(cluster)}`,
   });
 }
@@ -76,7 +76,7 @@ function renderEditForm(
     ? html`<label>Owner key <input name="key" type="password" autocomplete="off" required></label>`
     : "";
   return html`<button class="secondary" popovertarget="${id}" aria-label="${title}">${verb === "Add" ? title : verb}</button><dialog popover id="${id}" class="card" aria-label="${title}"><h3>${title}</h3>
-<p class="hint">This only changes DNS. Once one founder has started, wait for all of them.</p>${before}
+<p class="hint">This only changes DNS. Do not use it while the cluster is forming.</p>${before}
 <form method="post" action="${root}${cluster.token}/members"><div class="fields">${fields}${key}</div>
 <div class="actions"><button type="button" class="secondary" popovertarget="${id}">Cancel</button><button${verb === "Remove" ? html` class="danger"` : ""}>${verb} member</button></div></form></dialog>`;
 }

@@ -154,6 +154,7 @@ export class BrowserPages {
       warnings: listTokenWarnings(discovery.rules, cluster),
       records: dns?.listRecords(cluster) ?? [],
       domain: dns?.getDomain(cluster),
+      clientName: dns?.getClientName(cluster),
       dnsAddress: dns?.addresses[0],
       isInstalled: this.#isInstalled,
       now: discovery.systemNow(),

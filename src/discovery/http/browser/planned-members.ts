@@ -10,7 +10,8 @@ import { FNV_OFFSET_BASIS, fnvHashText } from "#lib/bytes/fnv.ts";
 export interface PlannedMember {
   /** Undefined stands for the host name of the machine that runs the command. */
   readonly name: string | undefined;
-  readonly scheme: Scheme;
+  readonly peerScheme: Scheme;
+  readonly clientScheme: Scheme;
   /** The advertised host, with brackets around an IPv6 address. */
   readonly host: string;
   readonly peerPort: number;
@@ -37,12 +38,18 @@ export function getPeerScheme(cluster: TokenCluster): Scheme {
   return /^https:/i.test(listCurrentVoters(cluster)[0]?.peerUrls[0] ?? "") ? "https" : "http";
 }
 
+/** Returns the scheme that the token's client SRV records promise. */
+export function getClientScheme(cluster: TokenCluster): Scheme {
+  return cluster.settings.clientScheme ?? getPeerScheme(cluster);
+}
+
 /** Returns members for one machine, on the ports that `seed` selects. */
 export function planLocalMembers(seed: string, count: number): readonly PlannedMember[] {
   const first = FIRST_PORT + (fnvHashText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
   return Array.from({ length: count }, (_, at) => ({
     name: `local${at + 1}`,
-    scheme: "http",
+    peerScheme: "http",
+    clientScheme: "http",
     host: "127.0.0.1",
     clientPort: first + 2 * at + 1,
     peerPort: first + 2 * at + 2,
@@ -77,7 +84,8 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
     const clientPort = isShared ? ownPort : (cluster.settings.clientPort ?? defaultClientPort);
     return {
       name: member.name,
-      scheme,
+      peerScheme: scheme,
+      clientScheme: getClientScheme(cluster),
       host,
       peerPort: port,
       clientPort,
@@ -88,7 +96,7 @@ export function listKnownMembers(cluster: TokenCluster, defaultClientPort: numbe
 export function fitsOneMachine(cluster: TokenCluster, known: readonly PlannedMember[]): boolean {
   return (
     getWantedSize(cluster) <= LOCAL_MEMBERS_MAX &&
-    known.every(({ scheme, host }) => scheme === "http" && isLoopbackUrlHost(host))
+    known.every(({ peerScheme, host }) => peerScheme === "http" && isLoopbackUrlHost(host))
   );
 }
 
@@ -104,11 +112,12 @@ export function planMissingLocalMembers(
         name !== local.name && peerPort !== local.peerPort && clientPort !== local.clientPort,
     ),
   );
-  return free.slice(0, cluster.size - known.length);
+  const clientScheme = getClientScheme(cluster);
+  return free.slice(0, cluster.size - known.length).map((member) => ({ ...member, clientScheme }));
 }
 
-export function formatPlannedPeerUrl({ scheme, host, peerPort }: PlannedMember): string {
-  return `${scheme}://${host}:${peerPort}`;
+export function formatPlannedPeerUrl({ peerScheme, host, peerPort }: PlannedMember): string {
+  return `${peerScheme}://${host}:${peerPort}`;
 }
 
 /** Returns the `NAME=PEER_URL` with which a DNS token lists a member. */
@@ -116,7 +125,6 @@ export function formatListedMember(member: PlannedMember): string {
   return `${member.name}=${formatPlannedPeerUrl(member)}`;
 }
 
-/** The URL is always http, because a member's `scheme` applies only to its peer URL. */
-export function formatPlannedClientUrl({ host, clientPort }: PlannedMember): string {
-  return `http://${host}:${clientPort}`;
+export function formatPlannedClientUrl({ clientScheme, host, clientPort }: PlannedMember): string {
+  return `${clientScheme}://${host}:${clientPort}`;
 }

@@ -18,6 +18,23 @@ const FOLDER_NAME_MAX = 32;
 /** curl saves the response's headers here, because the owner key is among them. */
 export const HEADERS_FILE = "token-headers.txt";
 
+const PEER_TLS_FLAGS = [
+  "--peer-cert-file peer.pem --peer-key-file peer.key",
+  "--peer-client-cert-auth --peer-trusted-ca-file peer-ca.pem",
+];
+/** Clients have their own CA, because a certificate from the peers' CA would let them pose as members. */
+const CLIENT_TLS_FLAGS = [
+  "--cert-file server.pem --key-file server.key",
+  "--client-cert-auth --trusted-ca-file ca.pem",
+];
+
+function listTlsFlags({ peerScheme, clientScheme }: PlannedMember): readonly string[] {
+  return [
+    ...(peerScheme === "https" ? PEER_TLS_FLAGS : []),
+    ...(clientScheme === "https" ? CLIENT_TLS_FLAGS : []),
+  ];
+}
+
 /** Joins the lines of one command with backslashes. */
 function joinContinuationLines(flags: readonly string[]): string {
   return flags.join(" \\\n  ");
@@ -45,6 +62,7 @@ export function formatLocalStartCommand(
     `--listen-peer-urls ${peerUrl}`,
     `--advertise-client-urls ${clientUrl}`,
     `--listen-client-urls ${clientUrl}`,
+    ...listTlsFlags(member),
   ]);
 }
 
@@ -58,12 +76,13 @@ export function formatStartCommand(
   member: PlannedMember,
   advertisedHost: string,
 ): string {
-  const { name, scheme, host, clientPort } = member;
+  const { name, host } = member;
   // etcd does not listen on a host name.
   const isAddress = name === undefined || host.startsWith("[") || /^[\d.]+$/.test(host);
   const listen = { ...member, host: isAddress ? host : "0.0.0.0" };
   const advertised = { ...member, host: advertisedHost };
-  const loopback = isAddress && host !== "127.0.0.1" ? `,http://127.0.0.1:${clientPort}` : "";
+  const loopback =
+    isAddress && host !== "127.0.0.1" ? `,${formatPlannedClientUrl({ ...member, host: "127.0.0.1" })}` : "";
   const quoteWord = (text: string): string => (name === undefined ? text : quoteForShell(text));
   const command = joinContinuationLines([
     `${program} --name ${quoteWord(name ?? "$(hostname)")}`,
@@ -72,12 +91,7 @@ export function formatStartCommand(
     `--listen-peer-urls ${quoteWord(formatPlannedPeerUrl(listen))}`,
     `--advertise-client-urls ${quoteWord(formatPlannedClientUrl(advertised))}`,
     `--listen-client-urls ${quoteWord(formatPlannedClientUrl(listen) + loopback)}`,
-    ...(scheme === "https"
-      ? [
-          "--peer-cert-file peer.pem --peer-key-file peer.key",
-          "--peer-client-cert-auth --peer-trusted-ca-file ca.pem",
-        ]
-      : []),
+    ...listTlsFlags(member),
   ]);
   return name === undefined ? `IP=$(hostname -I | cut -d' ' -f1)\n${command}` : command;
 }
@@ -102,7 +116,10 @@ export function formatNewTokenCommand(
  * Returns commands that check a cluster and store a key. etcdctl rejects `--endpoints` in a shell that has exported the
  * variable, so they neither use the flag nor export the variable.
  */
-export function formatCheckCommands(program: string, endpoints: readonly string[]): string {
-  const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${quoteForShell(endpoints.join(","))}`, program]);
+export function formatCheckCommands(program: string, members: readonly PlannedMember[]): string {
+  const endpoints = quoteForShell(members.map(formatPlannedClientUrl).join(","));
+  const tls =
+    members[0]?.clientScheme === "https" ? " --cacert ca.pem --cert client.pem --key client.key" : "";
+  const client = joinContinuationLines([`ETCDCTL_ENDPOINTS=${endpoints}`, program + tls]);
   return `${client} endpoint health\n${client} put greeting hello`;
 }

@@ -13,6 +13,7 @@ import type { HostPort } from "#lib/host-port.ts";
 import { quoteForShell } from "#lib/quote-for-shell.ts";
 import {
   fitsOneMachine,
+  getClientScheme,
   getPeerScheme,
   isLoopbackUrlHost,
   listKnownMembers,
@@ -131,7 +132,8 @@ function buildMultiMachineMethod(
 ): StartMethod {
   const anyMachine: PlannedMember = {
     name: undefined,
-    scheme: getPeerScheme(cluster),
+    peerScheme: getPeerScheme(cluster),
+    clientScheme: getClientScheme(cluster),
     host: "$IP",
     peerPort: 2380,
     clientPort: cluster.settings.clientPort ?? context.defaultClientPort,
@@ -199,7 +201,7 @@ function listDnsMethods(
     flags: server ? [...flags, `--name-server ${quoteForShell(`${server.host}:${server.port}`)}`] : flags,
   };
   const version =
-    known[0]?.scheme === "http"
+    known[0]?.peerScheme === "http"
       ? " etcd 3.4 finds only members with https peer URLs, so use another version."
       : "";
   const etcd = {

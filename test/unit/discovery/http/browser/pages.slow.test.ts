@@ -6,7 +6,7 @@ import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeConnection, type Harness, openHarness } from "#test/unit/discovery/http/harness.ts";
-import { buildLongValue } from "#test/unit/discovery/support/make.ts";
+import { buildLongValue, listClusters } from "#test/unit/discovery/support/make.ts";
 
 const BROWSER = { Accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 
@@ -186,9 +186,38 @@ test("a rejected form keeps its input and marks the field at fault", async () =>
   expect(bySize.match(/<form/g)).toHaveLength(1);
   expect(bySize).toContain('value="5" checked');
   expect(bySize).toMatch(/value="else.test"[^>]* aria-invalid="true"/);
-  const byMembers = await send({ member: "<a>=http://a:1" });
+  const byMembers = await send({ member: "<a>=http://a:1", "client-scheme": "https" });
+  expect(byMembers).toContain("<option selected>https<");
   expect(byMembers).toMatch(/aria-invalid="true"[^>]*>&lt;a&gt;=http:\/\/a:1<\/textarea>/);
   expect(byMembers).not.toContain('name="size"');
+});
+
+test.each(["", "\r\n", " "])(
+  "the form with the member list %j creates no token, and says what to enter",
+  async (member) => {
+    const { app, discovery } = await openHarness();
+    const response = await app.request("/new", {
+      method: "POST",
+      headers: BROWSER,
+      body: new URLSearchParams({ member }),
+    });
+    expect(response.status).toBe(400);
+    expect(await response.text()).toMatch(/<\/textarea>.*role="alert">[^<]*such as infra0=http:/s);
+    expect(await listClusters(discovery)).toEqual([]);
+  },
+);
+
+test("the page says which traffic its commands leave unencrypted, and when they need certificates", async () => {
+  const harness = await openHarness();
+  const readNotices = async (peerScheme: string, clientScheme: string): Promise<string[] | null> => {
+    const path = await harness.createToken(`?size=3&client-scheme=${clientScheme}`);
+    await harness.put(`${path}/a1`, `a=${peerScheme}://10.0.0.1:2380`);
+    return (await fetchPage(harness, path)).match(/\w+(?= traffic is)|certificates(?=<\/a>)/g);
+  };
+  expect(await readNotices("http", "")).toEqual(["all"]);
+  expect(await readNotices("http", "https")).toEqual(["peer", "certificates"]);
+  expect(await readNotices("https", "http")).toEqual(["client", "certificates"]);
+  expect(await readNotices("https", "")).toEqual(["certificates"]);
 });
 
 test("the home page offers a list of members even if the service allows no domains", async () => {
@@ -287,7 +316,7 @@ test("a complete token's page gives the next steps, and does not claim that the 
   expect(await fetchPage(harness, path)).not.toContain("Use the cluster");
   await harness.put(`${path}/a2`, "a2=http://[fd00::2]:2380");
   const page = await fetchPage(harness, path);
-  expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;10.0.0.1:2379,[fd00::2]:2379&#39;");
+  expect(page).toContain("ETCDCTL_ENDPOINTS=&#39;http://10.0.0.1:2379,http://[fd00::2]:2379&#39;");
   expect(page).toMatch(
     /does not know whether the members are running.*endpoint health.*#why-extra-machines-become-proxies/s,
   );

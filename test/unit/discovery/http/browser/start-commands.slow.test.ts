@@ -85,8 +85,36 @@ test("the commands use https and certificates if a registered member uses https"
   );
   const text = startCommands(secure, context)[0]?.commands[0]?.text;
   expect(text).toContain("--listen-peer-urls https://$IP:2380");
-  expect(text).toContain("--peer-client-cert-auth --peer-trusted-ca-file ca.pem");
+  expect(text).toContain("--peer-client-cert-auth --peer-trusted-ca-file peer-ca.pem");
 });
+
+test.each([
+  ["http", undefined, "http"],
+  ["https", undefined, "https"],
+  ["http", "https", "https"],
+  ["https", "http", "http"],
+] as const)(
+  "with %s peers and the client scheme %s, members only serve clients over %s",
+  (peers, clientScheme, expected) => {
+    const settings = { clientScheme };
+    const listOn = (host: string) =>
+      newDnsCluster([{ name: "a", peerUrl: `${peers}://${host}:2380` }], { settings });
+    const openOn = (host: string) =>
+      withRegistrations(
+        newCluster(3, { settings }),
+        request(1, { id: "a1" as MemberId, value: `a=${peers}://${host}:2380` }),
+      );
+    const clusters = ["10.0.0.1", "127.0.0.1"].flatMap((host) => [listOn(host), openOn(host)]);
+    const offers = clusters
+      .flatMap((cluster) => listStartMethods(cluster, local))
+      .flatMap((method) => method.offers);
+    expect(offers).toHaveLength(8);
+    for (const { text } of offers.flatMap(({ commands }) => commands)) {
+      expect(new Set(text.match(/(?<=client-urls |,)https?/g))).toEqual(new Set([expected]));
+      expect(text.includes(" --client-cert-auth")).toBe(expected === "https");
+    }
+  },
+);
 
 test("each member of a DNS token has its own command, which uses its DNS name for SRV discovery", () => {
   const members = [
