@@ -106,7 +106,11 @@ const GUIDES: Readonly<Record<"waiting" | "complete" | "dns" | "signed", readonl
       "discovery/how-it-works#why-extra-machines-become-proxies",
     ],
   ],
-  dns: [["Change the members", "The steps in the cluster", "discovery/dns-members"]],
+  dns: [
+    ["Change the members", "The steps in the cluster", "discovery/dns-members"],
+    ["Keep the list as code", "With OpenTofu or Ansible", "discovery/dns-as-code"],
+    ["Use your own DNS", "Import the records from ?zone=", "discovery/choose-dns#import-the-records"],
+  ],
   signed: [
     CLIENTS_GUIDE,
     ["Monitor the cluster", "Health, metrics and alerts", "cluster/monitor"],
