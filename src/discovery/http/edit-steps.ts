@@ -87,7 +87,7 @@ function listSteps(
   const addByAddress =
     url === member.peerUrl
       ? ""
-      : `; if \`etcdctl member list\` shows IP addresses, use ${member.peerUrl} as the peer URL, here and below`;
+      : `; if the peer URLs in \`etcdctl member list\` are IP addresses, use ${member.peerUrl} instead, and start it with that URL and --name-server`;
   switch (change) {
     case "added":
       return [`unless you have done so already, run ${add}${addByAddress}`, WAIT_FOR_TTL, start, promote];
@@ -99,7 +99,7 @@ function listSteps(
         parseMemberUrl(member).host === parseMemberUrl(previous).host
           ? `restart ${name} with the new scheme and port in --listen-peer-urls and --initial-advertise-peer-urls`
           : `start ${name} at its new address, with its data`,
-        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it`,
+        `if its data is lost, replace it instead: run \`etcdctl member remove ID\` and ${add}, start it with an empty data directory and --initial-cluster-state existing, and promote it${addByAddress}`,
       ];
     case "removed":
       return [

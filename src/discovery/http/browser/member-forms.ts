@@ -54,7 +54,7 @@ export function renderMemberForms(context: FormContext, { id, name }: ReportedMe
     id: `remove-${id}`,
     verb: "Remove",
     subject: name,
-    before: html`<p>First stop the member, and run <code>etcdctl member remove ID</code>, because the others cannot reach it without its name.</p>`,
+    before: html`<p>First run <code>etcdctl member remove ID</code> and stop the member, because the others cannot reach it without its name.</p>`,
     fields: html`${nameField}<input type="hidden" name="remove">`,
   });
   // A token's last member cannot be removed.

@@ -180,7 +180,7 @@ test.for(["an admin key", "a join URL"])(
 );
 
 test("new and set-members can be repeated, zone prints the records, and restore undoes a deletion", async () => {
-  const { adminFlags, url: server } = await startService(["--require-owner-key"]);
+  const { adminFlags } = await startService(["--require-owner-key"]);
   const run = (...args: string[]) => runHere([...args, ...adminFlags]);
   const keyFile = writeSecretFile("5d1c9e07b3a84f62c07e91ab48d3f625");
   const create = (member: string) =>

@@ -84,7 +84,7 @@ test("the response to each edit names its etcdctl step, and a repeated edit chan
     return `${change}: ${steps.join("; ").replaceAll(domain, "D")}`;
   };
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toMatch(
-    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`.* shows IP addresses, use http:\/\/10\.0\.0\.3:2380 /,
+    /^added: .*`etcdctl member add c --learner --peer-urls http:\/\/c\.D:2380`.* are IP addresses, use http:\/\/10\.0\.0\.3:2380 /,
   );
   expect(await describeEdit("c", "http://10.0.0.3:2380")).toBe("unchanged: ");
   expect(await describeEdit("c", "http://10.0.0.4:2380")).toContain(

@@ -17,7 +17,7 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   [/(?<=IN SRV 0 )1(?= )/g, "0"],
   [/^client\.\S+ \d+ IN (?:A|AAAA) \S+$/g, ""],
   [/\s*"client_(?:scheme|url|url_problem)": ?"[^"]*",/g, ""],
-  [/; if `etcdctl member list` shows IP addresses, use [^"]*/g, ""],
+  [/; if the peer URLs in `etcdctl member list` are IP addresses, use [^"]*/g, ""],
   [
     /a new cluster needs a new key; if a running .*/g,
     "a running cluster needs no new token, and a new cluster needs a new key",
