@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { TestContext } from "vitest";
-import { automation, prepareAutomation } from "./automation.ts";
+import { automation, EXAMPLES, prepareAutomation } from "./automation.ts";
 import { etcd34, etcd35, etcd36, etcd37, findProgram, requireBoth, requireFound } from "./binaries.ts";
 import { PATIENT_VARIABLES } from "./etcd.ts";
 import { kubernetes } from "./kubernetes.ts";
@@ -70,13 +70,14 @@ export async function typeDocument(context: TestContext, markdown: string): Prom
   if (/^\$ tofu /m.test(markdown)) {
     const programs = requireFound(context, automation);
     symlinkSync(programs.tofu, join(lab.dir, "tofu"));
+    symlinkSync(EXAMPLES, join(lab.dir, "examples"));
     Object.assign(variables, await prepareAutomation(lab, programs));
   }
   const addresses = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
   const place = await openNamespace(lab, { addresses, nameserver: "127.0.0.1" });
   symlinkSync(etcd.etcd, join(lab.dir, "etcd"));
   symlinkSync(etcd.etcdctl, join(lab.dir, "etcdctl"));
-  for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy", "examples"])
+  for (const name of ["node_modules", "package.json", "scripts", "bin", "dist", "deploy"])
     symlinkSync(join(ROOT, name), join(lab.dir, name));
   const path = [lab.dir, join(ROOT, "bin"), dirname(process.execPath), process.env["PATH"]];
   const shell = new Shell(lab, place, { ...variables, PATH: path.join(":") });
