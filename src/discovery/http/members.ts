@@ -21,6 +21,7 @@ import {
   type HttpEnv,
   type HttpServices,
   mayBeFromOtherSite,
+  wantsPage,
 } from "./context.ts";
 import { describeChange, listOverallSteps } from "./edit-steps.ts";
 import { toV2Rejection } from "./error-response.ts";
@@ -46,6 +47,7 @@ export function dnsMemberRoutes(services: HttpServices, pages: BrowserPages): Ap
       try {
         return await pages.serveEditResult(c, await applyForm(services, c));
       } catch (error) {
+        if (!wantsPage(c)) throw error;
         return pages.serveEditResult(c, toV2Rejection(services, c, error));
       }
     })
@@ -68,7 +70,12 @@ function applyForm(services: HttpServices, c: HttpContext): Promise<MemberChange
       advice: "use the token's own page",
     });
   const form = getFormParameters(c);
-  const edit = { name: form.get("name") ?? "", peerUrl: form.has("remove") ? undefined : parseUrl(form) };
+  if (form.has("member"))
+    throw new RefusedError("bad_parameter", "the list of members was sent with POST", {
+      advice: "send it with PUT, as in `curl -X PUT`",
+    });
+  const peerUrl = form.has("remove") ? undefined : parseUrl(form);
+  const edit = { name: form.get("name") ?? "", peerUrl, isNew: form.has("add") };
   const credentials = { ...c.get("credentials"), key: parseKeyField(form.get("key")) || undefined };
   return applyEdit(services, c, credentials, edit);
 }

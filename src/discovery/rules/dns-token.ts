@@ -75,10 +75,11 @@ export function createDnsToken(
  * Adds, moves or removes a member. Uses one index, unless nothing changes.
  * @throws RefusedError like `createDnsToken`, or member_unknown, too_many_members.
  */
-export function editMemberList(rules: Rules, cluster: DnsCluster, { name, peerUrl }: MemberEdit): EditedList {
+export function editMemberList(rules: Rules, cluster: DnsCluster, edit: MemberEdit): EditedList {
+  const { name, peerUrl, isNew = false } = edit;
   const existing = cluster.members.find((member) => member.name === name);
   if (peerUrl === undefined) return removeMember(cluster, existing ?? rejectUnknownName(cluster, name));
-  if (existing !== undefined) return moveMember(rules, cluster, existing, peerUrl);
+  if (existing !== undefined && !isNew) return moveMember(rules, cluster, existing, peerUrl);
   return addMember(rules, cluster, { name, peerUrl });
 }
 

@@ -84,6 +84,7 @@ export function getRepeatedCluster(state: StoredTokenState, request: CreateReque
   const isSameDnsToken = state.kind === "dns" && members.length > 0 && isSameDomain(state.settings, settings);
   if (isSameDnsToken || state.parametersHash === parametersHash) return state;
   if (state.kind !== "dns") return rejectUsedKey();
+  if (members.length === 0) return rejectUsedKey("a DNS token, but this request lists no member");
   const { domain } = state.settings;
   return rejectUsedKey(`a DNS token ${domain === undefined ? "without `domain`" : `with domain=${domain}`}`);
 }

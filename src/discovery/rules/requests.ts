@@ -10,6 +10,8 @@ export type ListedMember = Pick<DnsMember, "name" | "peerUrl">;
 export interface MemberEdit {
   readonly name: string;
   readonly peerUrl: string | undefined;
+  /** Rejects a name that is already listed, instead of moving that member. */
+  readonly isNew?: boolean;
 }
 
 /** Replaces all members of a DNS token. */

@@ -15,7 +15,7 @@ const OCCUPY = `for (const port of [2379, 2389, 2399, 12379, 22379, 32379].flatM
 
 /** Creates the files that the commands for HTTPS clients name. */
 const CERTIFY = `bin/quorate pki init && bin/quorate pki client --name root
-bin/quorate pki server --name infra0 --discovery-srv example.com --hosts 10.0.1.10,127.0.0.1
+bin/quorate pki server --name infra0 --discovery-srv example.com
 cp pki/ca.pem . && for end in pem key; do cp pki/infra0-server.$end server.$end; cp pki/root-client.$end client.$end; done`;
 
 interface Workstation {

@@ -115,6 +115,12 @@ describe("/new with members and an idempotency key", () => {
     expect((await create(body)).status).toBe(status);
   });
 
+  test("says that the list is missing when it is repeated without one", async () => {
+    const { create } = await open();
+    await create(THREE);
+    expect(await create("")).toMatchObject({ status: 422, text: expect.stringContaining("lists no member") });
+  });
+
   test("finds the random token that version 0.6 gave to the key, and warns that it would not return", async () => {
     const { create, discovery } = await open();
     const request = { size: 3, members: listMembers(1, 2, 3) };

@@ -12,6 +12,7 @@ import {
   type CommandContext,
   chooseNameServer,
   formatQuorateCommand,
+  listPublishedHosts,
   listStartMethods,
   type StartCommand,
 } from "./start-commands.ts";
@@ -79,7 +80,11 @@ function toElementId(label: string): string {
 export function renderUseSection(cluster: TokenCluster, context: CommandContext): Markup | undefined {
   if (!isSealed(cluster)) return undefined;
   if (cluster.kind === "signed") return renderClientCommands(cluster, context);
-  const members = listKnownMembers(cluster, context.defaultClientPort).slice(0, ENDPOINTS_MAX);
+  const known = listKnownMembers(cluster, context.defaultClientPort).slice(0, ENDPOINTS_MAX);
+  // The certificates of a cluster that booted from DNS usually have its members' names, and not their addresses.
+  const usesNames = cluster.kind === "dns" && getClientScheme(cluster) === "https";
+  const hosts = usesNames ? listPublishedHosts(cluster, context.domain) : undefined;
+  const members = known.map((member) => ({ ...member, host: hosts?.get(member.name) ?? member.host }));
   const programs = [
     ["quorate ctl", `${formatQuorateCommand(context)} ctl`],
     ["etcdctl", "etcdctl"],

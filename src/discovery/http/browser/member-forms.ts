@@ -36,7 +36,7 @@ export function renderAddForm(context: FormContext): Markup {
     subject: "a member",
     before: html`<p>First run <code>etcdctl member add NAME --learner --peer-urls URL</code> with the peer URL that you enter below.</p>
 <p>But if <code>etcdctl member list</code> shows peer URLs in this token&rsquo;s domain, use this URL instead: <code>${getPeerScheme(cluster)}://NAME.${domain}:PORT</code></p>`,
-    fields: html`<label>Name <input name="name" required autofocus autocapitalize="off" spellcheck="false"></label>${renderUrlField(cluster)}`,
+    fields: html`<input type="hidden" name="add"><label>Name <input name="name" required autofocus autocapitalize="off" spellcheck="false"></label>${renderUrlField(cluster)}`,
   });
 }
 

@@ -83,6 +83,16 @@ export function formatQuorateCommand(context: Pick<CommandContext, "base" | "isI
   return isLocalService(context) && context.isInstalled === false ? FROM_CLONE : "quorate";
 }
 
+/** Returns each member's host in the SRV records, by the member's name. */
+export function listPublishedHosts(
+  cluster: DnsCluster,
+  domain: string | undefined,
+): ReadonlyMap<string | undefined, string> {
+  return new Map(
+    cluster.members.map((member) => [member.name, parseHost(getPublishedUrl(cluster, member, domain))]),
+  );
+}
+
 function parseHost(url: string): string {
   return /\/\/(\[.*?\]|[^:/]*)/.exec(url)?.[1] ?? "";
 }
@@ -209,9 +219,7 @@ function listDnsMethods(
     flags,
     note: `etcd asks the system’s resolver, which must know this domain.${version}`,
   };
-  const hosts = new Map(
-    cluster.members.map((member) => [member.name, parseHost(getPublishedUrl(cluster, member, domain))]),
-  );
+  const hosts = listPublishedHosts(cluster, domain);
   const isLocal = fitsOneMachine(cluster, known);
   const where = isLocal ? TOGETHER : "Run each member’s command on its own machine.";
   const hint = `${where} For a member that joins a running cluster, set --initial-cluster-state to existing.`;

@@ -188,6 +188,26 @@ test("a member cannot take the name of a name server", () => {
   expect(() => editMemberList(reserving, cluster, edit)).toThrow("name server");
 });
 
+test("the page's form that adds a member does not move one with the same name", async () => {
+  const { app, path, read } = await openToken();
+  const before = await read();
+  const headers = { Accept: "text/html" };
+  expect(await (await app.request(path, { headers })).text()).toContain('<input type="hidden" name="add">');
+  const body = form({ add: "", name: "a", url: "http://10.0.0.9:2380" });
+  const response = await app.request(`${path}/members`, { method: "POST", headers, body });
+  expect([response.status, await response.text()]).toEqual([
+    400,
+    expect.stringMatching(/<h1>The edit failed.*is taken/s),
+  ]);
+  expect(await read()).toEqual(before);
+});
+
+test("a list that curl sends without -X PUT gets that advice in plain text", async () => {
+  const { app, path } = await openToken();
+  const response = await app.request(`${path}/members`, { method: "POST", body: new URLSearchParams(TWO) });
+  expect(await response.text()).toMatch(/^the list of members was sent with POST; .*-X PUT/);
+});
+
 test("concurrent removals leave one member", async () => {
   const { edit, read } = await openToken();
   const responses = await Promise.all(["a", "b"].map(async (name) => edit(name)));
