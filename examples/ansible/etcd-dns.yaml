@@ -33,8 +33,11 @@
           no_log: true
 
         - name: Show the service's warnings
-          ansible.builtin.debug: { var: token.x_quorate_warning }
-          when: token.x_quorate_warning is defined
+          ansible.builtin.debug: { msg: "{{ warning }}" }
+          when: warning != ""
+          vars: # The next task applies a list that differs, so that warning is only shown with --check.
+            all: "{{ token.x_quorate_warning | default('') }}"
+            warning: "{{ all if ansible_check_mode else all | regex_replace('^the token has other .*?/members(; )?') }}"
 
         - name: Set the members
           ansible.builtin.uri:

@@ -59,9 +59,9 @@ resource "terraform_data" "members" {
   }
 }
 
-check "token_survives_a_loss" {
+check "service_accepts_the_code" {
   assert {
-    condition     = !strcontains(local.warning, "older than quorate 0.7")
+    condition     = !can(regex("would reject this list|older than quorate 0.7", local.warning))
     error_message = local.warning
   }
 }

@@ -82,8 +82,11 @@ test.concurrent.for(TOOLS)(
     const created = await tool.apply(code);
     const moved = await tool.apply({ ...code, members: toPeerUrls(MOVED) });
     expect(moved.output).toContain("start infra2 at its new address");
+    expect(moved.output).not.toContain("was not changed");
 
-    const shrunk = await tool.apply({ ...code, members: toPeerUrls({ infra0: "10.0.1.10" }) });
+    const partial = { ...code, members: toPeerUrls({ infra0: "10.0.1.10" }) };
+    expect((await tool.plan(partial)).output).toMatch(/would\s+reject\s+this\s+list/);
+    const shrunk = await tool.apply(partial);
     expect(shrunk.code).not.toBe(0);
     expect(shrunk.output).toContain("DELETE");
     const denied = await tool.apply({ ...code, accessKey: "not-the-key-of-team-a" });
