@@ -318,11 +318,11 @@ function renderMoreLink(count: number): Markup | "" {
   return count > 0 ? html`<p class="more">And ${count} more. <a href="?status">See all as JSON</a></p>` : "";
 }
 
-function renderProxies({ cluster, now }: ClusterPageData): Markup | undefined {
+function renderProxies({ cluster, now, root }: ClusterPageData): Markup | undefined {
   const extras = listProxies(cluster);
   if (extras.length === 0) return undefined;
   const shown = takeFitting(extras, formatRowText);
-  return html`<p class="hint">These machines registered after the cluster was full, so they forward requests to the members, unless they were set to exit or run etcd 3.6 or newer.</p>
+  return html`<p class="hint">These machines registered after the cluster was full, so they forward requests to the members, unless they were set to exit or run etcd 3.6 or newer. etcd&rsquo;s own proxy is not listed if it starts later, and <a href="${root}docs/discovery/how-it-works#why-extra-machines-become-proxies">cannot restart as it is</a>.</p>
 <ol class="members">${shown.map((member) => renderRow(member, now, badge("good", "Proxy")))}</ol>${renderMoreLink(extras.length - shown.length)}`;
 }
 

@@ -17,7 +17,7 @@ test("the token's page lists the proxies, and says which ones it cannot see", as
   const { app, path } = await openWithProxies();
   const page = await (await app.request(path, { headers: { accept: "text/html" } })).text();
   expect(page).toMatch(/3 members, 2 proxies.*>Proxies<.*m4.*Proxy<.*m5.*Proxy</s);
-  expect(page).toMatch(/cannot restart.*is not listed/s);
+  expect(page).toMatch(/is not listed.*cannot restart/s);
 });
 
 test("the status and the token list count the proxies, and report no problem", async () => {
