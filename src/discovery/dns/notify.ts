@@ -109,7 +109,9 @@ export class Notifier {
     this.#schedule(zone, state, computeBackoffMs(state.attempts, { minMs: retryMs, maxMs: retryMaxMs }));
     if (state.attempts === WARN_AFTER_ATTEMPTS && !this.#hasWarned) {
       this.#hasWarned = true;
-      this.#options.logger.warn({ secondary: this.#name, zone }, "a secondary does not answer NOTIFY");
+      const cure =
+        "check --dns-secondary, the firewall and the secondary; see `quorate docs reference/dns secondaries`";
+      this.#options.logger.warn({ secondary: this.#name, zone, cure }, "a secondary does not answer NOTIFY");
     }
   }
 
