@@ -23,6 +23,7 @@ const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
     "a running cluster needs no new token, and a new cluster needs a new key",
   ],
   [/(run `etcdctl member remove ID`, with [^"]*), and then (stop \w+)/g, "$2 and $1"],
+  [/^X-Quorate-Domain: .*\n/gm, ""],
   // A repeated request for a DNS token warns that the token is random, and may warn that the list differs.
   [/(?<=^X-Quorate-Warning: ).*this token is older than quorate 0\.7,.*can restore it(?:; )?/gm, ""],
   [/^X-Quorate-Warning: \n/gm, ""],
