@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type Automation, EXAMPLES, prepareAutomation } from "#test/support/lab/automation.ts";
 import type { Finished, Lab, Place } from "#test/support/lab/lab.ts";
 
-/** What an operator keeps in a repository, and with the other secrets. */
+/** The input of the module and of the playbook. */
 export interface Code {
   readonly service: string;
   readonly key: string;

@@ -12,7 +12,7 @@ export const ZONES = ["discovery.internal", "example.com"];
 const TOMBSTONES = ["old/deleted", "old/expired", "custom/deleted"];
 const SEPARATOR = "\n-- end of response --\n";
 
-/** What this version has changed on purpose, and how to turn each change back, so that everything else can be compared. */
+/** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
 const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
   [/(?<=IN SRV 0 )1(?= )/g, "0"],
   [/^client\.\S+ \d+ IN (?:A|AAAA) \S+$/g, ""],
