@@ -137,7 +137,10 @@ export class Agent {
     supervisor.failures.onChange = this.onFailure;
     try {
       await port.open(supervisor, (fault) => supervisor.setFault("port", fault));
-      return await supervisor.run(signal);
+      const outcome = await supervisor.run(signal);
+      // A proxy reads the newest report from the disk, so wait for that write.
+      if (outcome.type === "full") await token.memory.keep(token.memory.isDeleted ? "deleted" : undefined);
+      return outcome;
     } finally {
       await port.close();
     }

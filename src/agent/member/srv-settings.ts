@@ -16,9 +16,7 @@ export async function resolveSrvSettings(
   signal: AbortSignal,
 ): Promise<Readonly<Record<string, string>>> {
   const addresses = new RetryingResolver(systemResolver, logger, signal);
-  const role = config.proxy === "off" ? "member" : "proxy";
-  const cluster = await findSrvMembers(config, role, { names: systemResolver, addresses, logger });
-  if (role === "proxy") return { "initial-cluster": cluster.text };
+  const cluster = await findSrvMembers(config, "member", { names: systemResolver, addresses, logger });
   await checkAdvertised(cluster, config.name, config.advertisePeerUrls, addresses);
   checkUnique(cluster);
   for (const { host } of [...cluster.members.values()].flat().map(parseUrl)) {

@@ -110,6 +110,8 @@ export class OpenJoiner {
     const isRegistered = values.includes(formatMemberValue(this.#self.name, this.#self.peerUrls));
     if (values.length < size) {
       const reason = `${values.length} of ${size} members have registered`;
+      if (this.#options.config.proxy !== "off")
+        throw new EnvironmentError("token_behind", `only ${reason}, and a proxy needs them all`);
       if ((await readMemberLists()).length === 0) return { type: "register", isRegistered, reason };
       // A member already runs, so either the token was completed just now or it has lost registrations.
       const problem = `only ${reason}, but one of them already runs; registering could found a second cluster`;

@@ -5,17 +5,20 @@
 
 import { addAbortListener } from "node:events";
 import { accessSync, constants, readdirSync, rmdirSync } from "node:fs";
+import { buildInitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { dataDirAccessError, removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { hasMemberData } from "#etcd-core/data-dir/has-member-data.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import type { MemberProcess } from "../machine.ts";
-import { hasProxyData } from "../member/data/read-data.ts";
 import type { ChildProgram } from "../member/process/child-program.ts";
 import { resolveSrvSettings } from "../member/srv-settings.ts";
 import type { MemberStart } from "../membership/join-cluster.ts";
 import { type BootstrapOptions, checkTokenInUse, OpenJoiner } from "../membership/open-joiner.ts";
 import type { AgentOutcome } from "../supervisor.ts";
+
+const AS_SRV_PROXY = "--proxy is set, so this machine forwards requests to the members in DNS";
 
 /** Runs the member once, until it exits or the signal aborts. @throws RefusedError, EnvironmentError, or the signal's reason. */
 export async function runBootstrapOnly(
@@ -23,6 +26,7 @@ export async function runBootstrapOnly(
   program: ChildProgram,
 ): Promise<AgentOutcome> {
   const { config, signal } = options;
+  if (isSrvProxy(config)) return { type: "full", reason: AS_SRV_PROXY, cluster: buildInitialCluster([], "") };
   if (config.discoverySrv !== "")
     return waitForExit(await program.startWith(await prepareBySrv(options)), signal);
   if (hasMemberData(config)) {
@@ -38,8 +42,14 @@ export async function explainBootstrapOnly(options: BootstrapOptions): Promise<r
   const { config, logger, signal } = options;
   if (hasMemberData(config)) return [`start with the data in ${config.dataDir}`];
   if (config.discoverySrv === "") return [await new OpenJoiner(options).explain()];
+  if (isSrvProxy(config)) return [`do not join: ${AS_SRV_PROXY}`];
   const flags = await resolveSrvSettings(config, logger, signal);
   return [`start with the members in DNS: ${flags["initial-cluster"]}`];
+}
+
+/** Such a machine runs quorate's proxy, because etcd's would forward to any cluster that it finds. */
+function isSrvProxy(config: NodeConfig): boolean {
+  return config.discoverySrv !== "" && config.proxy !== "off" && !hasMemberData(config);
 }
 
 async function waitForExit(member: MemberProcess, signal: AbortSignal): Promise<AgentOutcome> {
@@ -54,8 +64,7 @@ async function prepareBySrv({
   logger,
   signal,
 }: BootstrapOptions): Promise<Readonly<Record<string, string>> | undefined> {
-  const wasProxy = config.proxy !== "off" && hasProxyData(config);
-  if (hasMemberData(config) || wasProxy) return undefined;
+  if (hasMemberData(config)) return undefined;
   const flags = await resolveSrvSettings(config, logger, signal);
   checkWritable(config.dataDir);
   return flags;

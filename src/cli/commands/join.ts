@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { constants } from "node:os";
 import type { Logger } from "pino";
 import { Agent } from "#agent/agent.ts";
+import { readStateFile } from "#agent/member/data/state-file.ts";
 import { createJoinWording } from "#agent/member/join-wording.ts";
 import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
@@ -14,9 +15,14 @@ import {
 } from "#agent/member/settings/read-join-command.ts";
 import type { MemberFailure } from "#agent/rules/machine-status.ts";
 import type { AgentOutcome } from "#agent/supervisor.ts";
+import { createTokenReader } from "#agent/system/real-machine.ts";
 import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
+import { followReports } from "#agent/token/follow-reports.ts";
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
 import { JOIN_URL_VARIABLE } from "#discovery-api/signed/secret-flags.ts";
+import { formatId } from "#etcd-api/proto/member-id.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
+import { foundCluster } from "#etcd-core/members/founding.ts";
 import { formatProblem, RefusedError, UsageError } from "#lib/errors.ts";
 import { hideSecrets } from "#lib/hide-secrets.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
@@ -25,6 +31,7 @@ import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
+import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
 import { registerProxy } from "#node/bootstrap/register-proxy.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, waitForStopSignal } from "../support/stop-signal.ts";
@@ -119,7 +126,7 @@ export const join: Command = defineCommand({
     if (command.hasJoinUrl && isNew) systemd.notifyReadyAfter(UNIT_START_MS_MAX);
     const outcome = await runAgent(agent, logger, stopping);
     if (outcome.type === "restart") return EXIT_RESTART;
-    return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, stopping);
+    return outcome.type === "exit" ? outcome.code : fallBack(agent.command, outcome, logger, stopping);
   },
 });
 
@@ -174,19 +181,36 @@ async function runAgent(agent: Agent, logger: Logger, stopping: AbortSignal): Pr
 
 /** Exits or runs a proxy because the cluster is full. It uses quorate's proxy, because etcd removed its own in 3.6. */
 async function fallBack(
-  { config, settings, hasJoinUrl, fallsBackToProxy }: JoinCommand,
+  command: JoinCommand,
   { reason, cluster }: Extract<AgentOutcome, { type: "full" }>,
+  logger: Logger,
   stopping: AbortSignal,
 ): Promise<number> {
+  const { config, settings, hasJoinUrl, fallsBackToProxy } = command;
   printNote(reason);
   if (!fallsBackToProxy) return EXIT_FULL;
   const { runProxy } = await import("./node.ts");
-  if (!hasJoinUrl) await registerProxy(config, stopping);
+  if (!hasJoinUrl && config.discoverySrv === "") await registerProxy(config, stopping);
   // A proxy calls the members with its own certificate, so it must reject the revoked ones itself.
   const crlFile =
     config.clientTls.crlFile || (settings.revoked.length > 0 ? await writeRevocationFile(settings) : "");
-  const peerUrls = [...cluster.members.values()].flat().toSorted();
-  return stopping.aborted
-    ? 0
-    : runProxy({ ...config, clientTls: { ...config.clientTls, crlFile } }, peerUrls);
+  if (stopping.aborted) return 0;
+  const source = openProxySource(command, cluster, logger, stopping);
+  return runProxy({ ...config, clientTls: { ...config.clientTls, crlFile } }, source);
+}
+
+/** @param cluster It has no members if the proxy must find them itself, in DNS or in its cluster file. */
+function openProxySource(
+  { config, settings, hasJoinUrl }: JoinCommand,
+  { members, token }: InitialCluster,
+  logger: Logger,
+  signal: AbortSignal,
+): Partial<ClusterSource> {
+  if (members.size === 0) return {};
+  const findPeers = (): Promise<readonly string[]> =>
+    Promise.resolve([...members.values()].flat().toSorted());
+  if (!hasJoinUrl) return { findPeers, origin: formatId(foundCluster(members, token).id) };
+  const { lineage } = readStateFile(config.dataDir);
+  const readReport = followReports(createTokenReader(settings, signal), lineage, logger, signal);
+  return { findPeers, origin: token, readReport };
 }

@@ -10,7 +10,7 @@ import { buildNodeHelpGroups } from "#etcd-core/config/node-help.ts";
 import { OWN_FLAGS } from "#etcd-core/config/quorate-variables.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
-import { openDataDir, removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
+import { openDataDir } from "#etcd-core/data-dir/data-dir.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
@@ -23,6 +23,7 @@ import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { readAssets } from "#net/web/assets.ts";
 import { type BootstrapTools, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
 import { startMember } from "#node/start.ts";
@@ -112,13 +113,12 @@ function reportFlagError(error: unknown, early: Logger): number {
 
 /**
  * Runs the proxy that `quorate join` falls back to. It never starts a member, even if the directory has a member's data.
- * @param peerUrls If empty, the proxy uses the peer URLs that it stored in an earlier run.
+ * @param source If it has no `findPeers`, the proxy finds its cluster as it does under `quorate node`.
  */
-export function runProxy(config: NodeConfig, peerUrls: readonly string[]): Promise<number> {
+export function runProxy(config: NodeConfig, source: Partial<ClusterSource>): Promise<number> {
   useNameServers(config.nameServers);
-  if (peerUrls.length > 0) removeProxyFolder(config.dataDir);
   const log = new NodeLog(config);
-  return runUntilStopped(config, log, () => startAsProxy(config, () => Promise.resolve(peerUrls), log));
+  return runUntilStopped(config, log, (signal) => startAsProxy(config, source, log, signal));
 }
 
 /**
@@ -179,7 +179,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
   checkDataOwner(config);
   const kind = openDataDir(config.dataDir, logger);
   if (kind === "proxy" || (kind === "empty" && config.proxy !== "off")) {
-    return startAsProxy(config, () => findProxyPeerUrls(config, createProxyTools(log, signal)), log);
+    return startAsProxy(config, {}, log, signal);
   }
   const member = await startMember(config, log, signal);
   if (!("peerUrls" in member)) return member;
@@ -190,7 +190,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
         "empty --data-dir",
     );
   }
-  return startAsProxy(config, () => Promise.resolve(member.peerUrls), log);
+  return startAsProxy(config, { findPeers: () => Promise.resolve(member.peerUrls) }, log, signal);
 }
 
 /**
@@ -209,12 +209,18 @@ function createProxyTools({ logger }: NodeLog, signal: AbortSignal): BootstrapTo
 
 async function startAsProxy(
   config: NodeConfig,
-  peerUrls: () => Promise<readonly string[]>,
+  given: Partial<ClusterSource>,
   log: NodeLog,
+  signal: AbortSignal,
 ): Promise<Serving> {
   // Loaded on demand, so that members do not pay for it in memory.
   const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
-  const proxy = await startProxy(config, peerUrls, log.logger.child({ caller: "node/proxy" }));
+  const source: ClusterSource = {
+    findPeers: () => findProxyPeerUrls(config, createProxyTools(log, signal)),
+    lookUpSrv: createSrvLookup(config),
+    ...given,
+  };
+  const proxy = await startProxy(config, source, log.logger.child({ caller: "node/proxy" }));
   // A proxy has no log or store that an exception could corrupt, so it keeps running after a bug.
   process.removeAllListeners("uncaughtException");
   process.on("uncaughtException", (error) => logBug(log.logger.child({ caller: CALLER }), "unknown", error));

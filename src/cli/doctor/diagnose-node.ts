@@ -41,6 +41,7 @@ import { tryDefaults } from "./dry-run/defaults.ts";
 import { tryFiles, withResolvedPaths } from "./dry-run/files.ts";
 import { tryJoiner } from "./dry-run/joiner.ts";
 import { type MemberState, tryListen } from "./dry-run/listen.ts";
+import { tryProxy } from "./dry-run/proxy.ts";
 import { tryWildcard } from "./dry-run/wildcard.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 import { findRelease } from "./find-release.ts";
@@ -118,15 +119,18 @@ export async function diagnoseNode(
     !hasLog &&
     !isUnknown &&
     !found.isIncomplete;
+  // etcd's proxy knows no cluster ID, and with a join URL the token's report names the cluster.
+  const isOwnProxy = isProxy && (join === undefined ? launch.program === "quorate" : !join.hasJoinUrl);
+  const proxy = isOwnProxy ? await tryProxy(config, found, tls, options.timeoutMs) : undefined;
+  const known = hasLog ? withStoredPeers(found, config, disk) : { ...found, peers: (proxy ?? found).peers };
   const sections = [
     { ...flags, seen: origin === "" ? flags.seen : `${flags.seen} (${origin})`, findings: settings },
     diagnoseDisk(config, launch, disk, found, listen.isStopped),
     listen.section,
     ...(found.section === undefined ? [] : [found.section]),
     ...(isJoining ? [await tryJoiner(join, config, launch)] : []),
-    ...(!(lacksSecret && derivedTls?.peer)
-      ? await diagnosePeers(hasLog ? withStoredPeers(found, config, disk) : found, context, options)
-      : []),
+    ...(proxy === undefined ? [] : [proxy.section]),
+    ...(!(lacksSecret && derivedTls?.peer) ? await diagnosePeers(known, context, options) : []),
   ];
   return addVerdict(sections, found.reported, agents);
 }

@@ -108,6 +108,7 @@ export type FindingCode =
   | "port_80_closed"
   | "port_holder_unknown"
   | "port_in_use"
+  | "proxy_without_cluster"
   | "rebinding_protection"
   | "records_private"
   | "registration_refused"

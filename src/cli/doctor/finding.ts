@@ -25,6 +25,7 @@ export interface ReportSection {
     | "token"
     | "dns"
     | "join"
+    | "proxy"
     | "peers"
     | "health"
     | "agents"

@@ -2,6 +2,9 @@
 
 import { Maintenance } from "#etcd-api/proto/gen/rpc_pb.ts";
 import { RpcError } from "#etcd-api/proto/rpc-error.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import { toPrintable } from "#lib/terminal/printable.ts";
+import { truncate } from "#lib/truncate.ts";
 import type { ServerProbe } from "./server-probe.ts";
 
 export interface OtherServer {
@@ -20,6 +23,7 @@ const NOT_GRPC = /^Protocol error|^unexpected HTTP status code/;
  */
 const PLAIN_URL = /"(https?:\/\/[\w.:[\]-]{1,260})"/g;
 const ENDPOINTS_MAX = 9;
+const REASON_LENGTH_MAX = 2000;
 const USE_MEMBER = "use a member's client URL (--advertise-client-urls), usually on port 2379";
 
 /**
@@ -42,6 +46,13 @@ export async function identifyServer(url: string, probe: ServerProbe): Promise<O
       code: "endpoint_foreign",
       what: "is a discovery service, not a member",
       fix: `${USE_MEMBER}; \`quorate doctor\` and \`quorate ctl --discovery\` also take a discovery URL with its token`,
+    };
+  const { problem, advice } = parseJsonObject(proxy) ?? {};
+  if (typeof problem === "string" && typeof advice === "string")
+    return {
+      code: "endpoint_proxy",
+      what: `is a proxy that is not forwarding: ${toPrintable(truncate(problem, REASON_LENGTH_MAX))}`,
+      fix: toPrintable(truncate(advice, REASON_LENGTH_MAX)),
     };
   if (/^\{"endpoints":(?:\[\]|null)/.test(proxy))
     return {

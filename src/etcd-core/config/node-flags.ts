@@ -275,7 +275,8 @@ const GROUPS = {
     "proxy-failure-wait": goInteger("how long to avoid a failed endpoint, in milliseconds", 5000, "uint"),
     "proxy-refresh-interval": goInteger(
       "how often to refresh the member list, in milliseconds",
-      30_000,
+      // etcd's default is 30 s, in which a script can replace every member that the proxy knows.
+      5000,
       "uint",
     ),
     "proxy-dial-timeout": goInteger("timeout for connecting to a member, in milliseconds", 1000, "uint"),

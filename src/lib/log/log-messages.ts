@@ -40,6 +40,7 @@ export const MSG = {
   proxyListening: "v2 proxy started listening on client requests",
   proxyPeerUrls: "proxy using peer URLS",
   proxyReady: "ready to proxy client requests",
+  proxyRefuses: "proxy is not forwarding requests",
   proxyStarting: "v2 API proxy starting",
   proxyStoredPeerUrls: "proxy using peer URLS from cluster file",
   running: "Running: ",

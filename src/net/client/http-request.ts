@@ -21,7 +21,7 @@ export interface RequestOptions extends DialOptions {
   readonly headers: OutgoingHttpHeaders | string[];
   /** Without a pool, the request gets its own connection. */
   readonly pool?: ConnectionPool | undefined;
-  /** An established connection to use instead of the pool or a new one. */
+  /** An established connection to use instead of a new one. A pool prefers its idle connections. */
   readonly socket?: Socket | undefined;
   /** Called when a new connection is ready. */
   readonly onConnect?: (socket: Socket) => void;
@@ -56,7 +56,12 @@ export class ConnectionPool extends BaseAgent {
   }
 
   override createConnection({ request }: AgentArgs): Socket {
-    return connect(request);
+    return request.socket ?? connect(request);
+  }
+
+  /** Whether a request that starts now would reuse a connection. */
+  hasIdle(target: DialTarget): boolean {
+    return this.freeSockets[target.text]?.some(({ destroyed }) => !destroyed) === true;
   }
 
   close(): void {
@@ -78,7 +83,7 @@ export function startRequest(request: RequestOptions): ClientRequest {
     signal,
     maxHeaderSize: request.headerBytesMax,
   };
-  if (pool !== undefined && socket === undefined) args.agent = pool;
+  if (pool !== undefined) args.agent = pool;
   else args.createConnection = () => socket ?? connect(request);
   return http.request(args);
 }

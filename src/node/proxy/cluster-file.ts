@@ -1,11 +1,14 @@
 /**
- * The file `proxy/cluster` in the data directory stores the last known peer URLs, so that a restarted proxy finds its
- * cluster. Source: etcd `server/etcdmain/etcd.go` `startProxy`.
+ * The file `proxy/cluster` in the data directory stores the cluster's ID and its last known peer URLs, so that a
+ * restarted proxy finds the same cluster. etcd's proxy only stores the URLs, and ignores the other fields. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`.
  */
 
 import { readFileSync } from "node:fs";
 import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import * as v from "valibot";
+import { formatId, toNumericId } from "#etcd-api/proto/member-id.ts";
 import { EnvironmentError, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { syncDirectory } from "#lib/files/sync-directory.ts";
@@ -13,35 +16,55 @@ import { syncDirectory } from "#lib/files/sync-directory.ts";
 const FOLDER_MODE = 0o700;
 const FILE_MODE = 0o600;
 
+export interface KnownCluster {
+  /** Absent until the proxy has chosen a cluster. */
+  readonly clusterId?: bigint | undefined;
+  readonly peerUrls: readonly string[];
+  /** See `ClusterSource`. */
+  readonly origin?: string | undefined;
+}
+
+const CONTENT = v.object({
+  PeerURLs: v.pipe(v.array(v.string()), v.nonEmpty()),
+  ClusterID: v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{1,16}$/), v.transform(toNumericId))),
+  Origin: v.optional(v.string()),
+});
+
 export class ClusterFile {
   readonly path: string;
   readonly #folder: string;
   #saved = "";
 
-  /** Creates the folder if needed. @throws EnvironmentError */
   constructor(folder: string) {
     this.#folder = folder;
     this.path = join(folder, "cluster");
+  }
+
+  /** Whether the file has been read or written. */
+  get exists(): boolean {
+    return this.#saved !== "";
+  }
+
+  /** Creates the folder, which marks the data directory as a proxy's. @throws EnvironmentError */
+  createFolder(): void {
     try {
-      makeDirectory(folder, FOLDER_MODE);
+      makeDirectory(this.#folder, FOLDER_MODE);
     } catch (error) {
-      throw environmentError(`cannot create the directory ${folder}`, error);
+      throw environmentError(`cannot create the directory ${this.#folder}`, error);
     }
   }
 
   /**
-   * Returns the stored peer URLs, or undefined if the file does not exist.
+   * Returns undefined if the file does not exist.
    * @throws EnvironmentError if it is unreadable or has no URLs.
    */
-  read(): readonly string[] | undefined {
+  read(): KnownCluster | undefined {
     try {
       const text = readFileSync(this.path, "utf8");
       this.#saved = text;
-      const { PeerURLs: urls } = JSON.parse(text) as { readonly PeerURLs?: unknown };
-      if (!Array.isArray(urls) || urls.length === 0 || urls.some((url) => typeof url !== "string")) {
-        throw new Error("it lists no peer URLs");
-      }
-      return urls as string[];
+      const { success, output } = v.safeParse(CONTENT, JSON.parse(text));
+      if (!success) throw new Error("it lists no peer URLs, or has an invalid cluster ID");
+      return { clusterId: output.ClusterID, peerUrls: output.PeerURLs, origin: output.Origin };
     } catch (error) {
       if (getErrorCode(error) === "ENOENT") return undefined;
       throw environmentError(
@@ -52,8 +75,9 @@ export class ClusterFile {
   }
 
   /** Replaces the file atomically. @throws EnvironmentError */
-  async write(peerUrls: readonly string[]): Promise<void> {
-    const text = JSON.stringify({ PeerURLs: peerUrls });
+  async write({ clusterId, peerUrls, origin }: KnownCluster): Promise<void> {
+    const ClusterID = clusterId === undefined ? undefined : formatId(clusterId);
+    const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Origin: origin });
     if (text === this.#saved) return;
     const draft = `${this.path}.bak`;
     try {

@@ -1,22 +1,12 @@
 /** The order and availability of the members' client URLs. Source: etcd `server/proxy/httpproxy/director.go`. */
 
 import type { Logger } from "pino";
-import { MSG } from "#lib/log/log-messages.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { getErrorMessage } from "#lib/errors.ts";
 import { clampTimerMs } from "#lib/timer-ms.ts";
 import { type DialTarget, parseDialTarget } from "#net/client/dial-target.ts";
 
-/**
- * If the refresh interval is at least this long, a proxy that has no available endpoint refreshes every second instead.
- */
-const DEFAULT_REFRESH_MS = 30_000;
-const WITHOUT_ENDPOINTS_MS = 1_000;
-
-export type Endpoint = Pick<WatchedEndpoint, "url" | "fail">;
-
 export interface EndpointsOptions {
-  /** Fetches the current client URLs, or undefined if no member responds. */
-  readonly fetchUrls: () => Promise<readonly string[] | undefined>;
-  readonly refreshIntervalMs: number;
   /** How long an endpoint stays unavailable after a failure. */
   readonly failureWaitMs: number;
   readonly logger: Logger;
@@ -24,104 +14,90 @@ export interface EndpointsOptions {
   readonly random?: () => number;
 }
 
-export class Endpoints {
+/** The client URL of a member. */
+export class Endpoint {
+  readonly url: DialTarget;
+  /** The peer URLs of the same member, which say which cluster it belongs to. */
+  peerUrls: readonly string[] = [];
+  /** Why the member's last answer at its peer URL did not confirm the cluster. */
+  mismatch: string | undefined;
+  /** Why the last request failed, for as long as the endpoint is unavailable. */
+  failure: string | undefined;
   readonly #options: EndpointsOptions;
-  #all: readonly WatchedEndpoint[] = [];
   #timer: NodeJS.Timeout | undefined;
-  #hasFound = false;
-  #closed = false;
+
+  constructor(url: DialTarget, options: EndpointsOptions) {
+    this.url = url;
+    this.#options = options;
+  }
+
+  /** Marks the endpoint unavailable for `failureWaitMs`. */
+  fail(error: unknown): void {
+    if (this.failure !== undefined) return;
+    const { failureWaitMs, logger } = this.#options;
+    this.failure = `${this.url.text} failed (${getErrorMessage(error)})`;
+    logger.info({ endpoint: this.url.text }, "marked endpoint unavailable");
+    this.#timer = setTimeout(() => this.retest(), clampTimerMs(failureWaitMs)).unref();
+  }
+
+  retest(): void {
+    if (this.failure === undefined) return;
+    clearTimeout(this.#timer);
+    this.failure = undefined;
+    this.#options.logger.info(
+      { endpoint: this.url.text },
+      "marked endpoint available, to retest connectivity",
+    );
+  }
+}
+
+export class Endpoints {
+  all: readonly Endpoint[] = [];
+  readonly #options: EndpointsOptions;
 
   constructor(options: EndpointsOptions) {
     this.#options = options;
   }
 
-  /** Resolves after the first refresh, even if it failed. */
-  static async open(options: EndpointsOptions): Promise<Endpoints> {
-    const endpoints = new Endpoints(options);
-    await endpoints.#refresh();
-    endpoints.#schedule();
-    return endpoints;
+  /** The endpoints that are known to work. */
+  confirmed(): readonly Endpoint[] {
+    return this.all.filter(({ failure, mismatch }) => failure === undefined && mismatch === undefined);
   }
 
-  /** The endpoints in the order to try. Each proxy shuffles them, which spreads the load. */
+  /** The endpoints in the order to try. One with a mismatch comes last, because its member may be back by now. */
   available(): readonly Endpoint[] {
-    return this.#all.filter((endpoint) => endpoint.isAvailable);
-  }
-
-  close(): void {
-    this.#closed = true;
-    clearTimeout(this.#timer);
-    for (const endpoint of this.#all) endpoint.close();
-  }
-
-  #schedule(): void {
-    if (this.#closed) return;
-    const { refreshIntervalMs, logger } = this.#options;
-    const available = this.available();
-    if (available.length > 0 && !this.#hasFound) {
-      this.#hasFound = true;
-      logger.info({ endpoints: available.map(({ url }) => url.text) }, MSG.endpointsFound);
-    }
-    const isSoon = available.length === 0 && refreshIntervalMs >= DEFAULT_REFRESH_MS;
-    this.#timer = setTimeout(
-      () => void this.#refresh().then(() => this.#schedule()),
-      isSoon ? WITHOUT_ENDPOINTS_MS : clampTimerMs(refreshIntervalMs),
+    const doubtful = this.all.filter(
+      ({ failure, mismatch }) => failure === undefined && mismatch !== undefined,
     );
+    return [...this.confirmed(), ...doubtful];
   }
 
-  async #refresh(): Promise<void> {
-    const { fetchUrls, failureWaitMs, logger, random = Math.random } = this.#options;
-    const found = await fetchUrls();
-    // etcd's proxy forgets all members here. We keep them, because they will probably return at the same URLs.
-    if (found === undefined || this.#closed) return;
-    const urls = found.flatMap((text) => {
-      const url = parseDialTarget(text);
-      if (url === undefined) logger.info({ url: text }, "upstream URL invalid");
-      return url ?? [];
-    });
-    for (const endpoint of this.#all) endpoint.close();
-    this.#all = shuffle(urls, random).map((url) => new WatchedEndpoint(url, failureWaitMs, logger));
-  }
-}
-
-/** The client URL of a member, until the next refresh. */
-class WatchedEndpoint {
-  readonly url: DialTarget;
-  isAvailable = true;
-  readonly #failureWaitMs: number;
-  readonly #logger: Logger;
-  #timer: NodeJS.Timeout | undefined;
-  #closed = false;
-
-  constructor(url: DialTarget, failureWaitMs: number, logger: Logger) {
-    this.url = url;
-    this.#failureWaitMs = failureWaitMs;
-    this.#logger = logger;
+  /** Moves an endpoint to the front, until the next update. */
+  prefer(endpoint: Endpoint): void {
+    if (this.all.includes(endpoint)) this.all = [endpoint, ...this.all.filter((each) => each !== endpoint)];
   }
 
-  /** Marks the endpoint unavailable for `failureWaitMs`. */
-  fail(): void {
-    if (!this.isAvailable || this.#closed) return;
-    this.isAvailable = false;
-    const endpoint = this.url.text;
-    this.#logger.info({ endpoint }, "marked endpoint unavailable");
-    this.#timer = setTimeout(() => {
-      this.isAvailable = true;
-      this.#logger.info({ endpoint }, "marked endpoint available, to retest connectivity");
-    }, clampTimerMs(this.#failureWaitMs));
+  /** Replaces the list, and keeps the state of the URLs that stay. Each proxy shuffles them, which spreads the load. */
+  update(members: readonly Pick<Member, "peerUrls" | "clientUrls">[]): void {
+    const { logger, random = Math.random } = this.#options;
+    const found = new Map<string, Endpoint>();
+    for (const { peerUrls, clientUrls } of members) {
+      for (const text of clientUrls) {
+        const url = parseDialTarget(text);
+        if (url === undefined) {
+          logger.info({ url: text }, "upstream URL invalid");
+          continue;
+        }
+        const endpoint =
+          this.all.find((each) => each.url.text === url.text) ?? new Endpoint(url, this.#options);
+        // If members share a client URL, such as a load balancer's, any of them can vouch for it.
+        endpoint.peerUrls = [...(found.get(url.text)?.peerUrls ?? []), ...peerUrls];
+        found.set(url.text, endpoint);
+      }
+    }
+    this.all = shuffle([...found.values()], random);
+    if (this.confirmed().length === 0) for (const endpoint of this.all) endpoint.retest();
   }
-
-  close(): void {
-    this.#closed = true;
-    clearTimeout(this.#timer);
-  }
-}
-
-/** Returns etcd's message for a request to which none of these endpoints responded. */
-export function describeNoResponse({ length }: readonly Endpoint[]): string {
-  return length === 0
-    ? "zero endpoints currently available"
-    : `unable to get response from ${length} endpoint(s)`;
 }
 
 /** The Fisher-Yates shuffle. */

@@ -7,18 +7,19 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
-import { getErrorMessage } from "#lib/errors.ts";
+import { formatProblem, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#net/client/dial-target.ts";
+import { finishRequest, type RequestOptions } from "#net/client/http-request.ts";
 import { forgetHead } from "#net/server/held-request.ts";
 import { parseTarget } from "../api/http/go-path.ts";
-import { type ApiResponse, messageError } from "../api/http/response.ts";
+import { type ApiResponse, jsonResponse, messageError } from "../api/http/response.ts";
 import { sendResponse } from "../api/http/send.ts";
-import { describeNoResponse, type Endpoint, type Endpoints } from "./endpoints.ts";
+import type { Endpoint } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import { filterRequestHeaders, filterResponseHeaders } from "./request-headers.ts";
-import type { Outbound, Upstream } from "./upstream.ts";
+import { type Connection, DisconnectedError, type ProxiedCluster, type Upstream } from "./upstream.ts";
 
 /**
  * The size limit for a request body. It is well above etcd's default of 1.5 MiB (`--max-request-bytes`), which is a
@@ -26,8 +27,10 @@ import type { Outbound, Upstream } from "./upstream.ts";
  */
 export const BODY_BYTES_MAX = 32 * 1024 * 1024;
 
+const STALE_CODES = new Set(["ECONNRESET", "EPIPE"]);
+
 export interface ReverseOptions {
-  readonly endpoints: Pick<Endpoints, "available">;
+  readonly cluster: ProxiedCluster;
   readonly upstream: Upstream;
   readonly metrics: ProxyMetrics;
   readonly logger: Logger;
@@ -40,28 +43,51 @@ export type Forward = (
   extra: readonly string[],
 ) => Promise<void>;
 
-export function createForward(options: ReverseOptions): Forward {
-  const { endpoints, metrics, logger } = options;
+interface Outbound extends Pick<RequestOptions, "method" | "path" | "headers"> {
+  readonly signal: AbortSignal;
+}
+
+export function createForward({ cluster, upstream, metrics, logger }: ReverseOptions): Forward {
   const info = createThrottledLog((fields, msg) => logger.info(fields, msg));
 
   /**
    * Tries each endpoint in turn. Returns the first response, whatever its status, or undefined if all members fail or
    * the client disconnects.
+   * @throws DisconnectedError for a request that may change something. Its member may wake up and carry it out, so
+   * sending it to another one could repeat it at any later time.
    */
   const sendToAny = async (
     available: readonly Endpoint[],
-    buildRequest: (endpoint: Endpoint) => Outbound,
+    incoming: IncomingMessage,
+    body: Buffer,
     signal: AbortSignal,
   ): Promise<IncomingMessage | undefined> => {
-    for (const endpoint of available) {
-      const outbound = buildRequest(endpoint);
+    const { method = "" } = incoming;
+    let candidates = available;
+    const onFailure = (endpoint: Endpoint, error: unknown): void => {
+      candidates = candidates.filter((each) => each !== endpoint);
+      metrics.countDropped(method, "failed_sending_request");
+      info({ url: endpoint.url.text, error }, "failed to direct request");
+    };
+    for (let mayReuse = true; !signal.aborted; mayReuse = false) {
+      const [first] = candidates;
+      const connection: (Pick<Connection, "endpoint"> & Partial<Connection>) | undefined =
+        mayReuse && first !== undefined && upstream.hasIdle(first.url)
+          ? { endpoint: first }
+          : await upstream.connect({ cluster, candidates, protocol: "http/1.1", onFailure });
+      if (connection === undefined) break;
+      const { endpoint, socket } = connection;
+      const outbound = buildOutbound(incoming, formatHostHeader(endpoint.url), body, signal);
+      const request = upstream.startRequest({ ...outbound, target: endpoint.url, socket });
       try {
-        return await options.upstream.send(endpoint.url, outbound);
+        return await finishRequest(request, body.length === 0 ? undefined : body);
       } catch (error) {
-        if (signal.aborted) return undefined;
-        metrics.countDropped(outbound.method, "failed_sending_request");
-        info({ url: endpoint.url.text, error }, "failed to direct request");
-        endpoint.fail();
+        if (signal.aborted) break;
+        if (error instanceof DisconnectedError && method !== "GET" && method !== "HEAD") throw error;
+        // A member that has just closed an idle connection may still be healthy.
+        if (request.reusedSocket && STALE_CODES.has(getErrorCode(error))) continue;
+        endpoint.fail(error);
+        onFailure(endpoint, error);
       }
     }
     return undefined;
@@ -78,14 +104,18 @@ export function createForward(options: ReverseOptions): Forward {
       sendResponse(outgoing, body, extra);
       return;
     }
-    const available = endpoints.available();
+    const available = cluster.endpoints.available();
     const remote = formatRemoteAddress(incoming.socket);
     const signal = createDisconnectSignal(outgoing);
-    const response = await sendToAny(
-      available,
-      ({ url }) => buildOutbound(incoming, formatHostHeader(url), body, signal),
-      signal,
-    );
+    let response: IncomingMessage | undefined;
+    try {
+      response = await sendToAny(available, incoming, body, signal);
+    } catch (error) {
+      if (!(error instanceof DisconnectedError)) throw error;
+      metrics.countDropped(method, "failed_getting_response");
+      sendResponse(outgoing, proxyError(502, `${error.message}; the request may still take effect`), extra);
+      return;
+    }
     if (response !== undefined) {
       metrics.recordHandled(method, response.statusCode ?? 0, (performance.now() - startedAt) / 1000);
       forgetHead(incoming);
@@ -95,10 +125,19 @@ export function createForward(options: ReverseOptions): Forward {
     if (signal.aborted) {
       info({ "remote-addr": remote }, "client closed request prematurely");
     } else {
-      const message = describeNoResponse(available);
-      metrics.countDropped(method, available.length === 0 ? "zero_endpoints" : "failed_getting_response");
-      info({}, message);
-      sendResponse(outgoing, proxyError(available.length === 0 ? 503 : 502, message), extra);
+      const isEmpty = available.length === 0;
+      // etcd's proxy has the same two messages, but gives no reason.
+      const summary = isEmpty
+        ? "zero endpoints currently available"
+        : `unable to get response from ${available.length} endpoint(s)`;
+      metrics.countDropped(method, isEmpty ? "zero_endpoints" : "failed_getting_response");
+      info({}, summary);
+      const reason = `${summary}: ${formatProblem(cluster.explain())}`;
+      const isHealthCheck = parseTarget(incoming.url ?? "")?.path === "/health";
+      const refusal = isHealthCheck
+        ? jsonResponse(503, JSON.stringify({ health: "false", reason }))
+        : proxyError(isEmpty ? 503 : 502, reason);
+      sendResponse(outgoing, refusal, extra);
     }
   };
 }
@@ -156,7 +195,6 @@ function buildOutbound(
     method,
     path: isAbsolute ? stripOrigin(url) : url,
     headers: passed,
-    body: body.length === 0 ? undefined : body,
     signal,
   };
 }

@@ -3,11 +3,11 @@
  * `server/etcdmain/etcd.go` `startProxy`.
  */
 
+import { setMaxListeners } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { join } from "node:path";
 import type { Logger } from "pino";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
-import { toGoJsonString } from "#lib/go/json.ts";
 import { KEYSPACE_LIMITS, MemoryBudget } from "#lib/limits/memory-budget.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
@@ -21,17 +21,17 @@ import { parseTarget } from "../api/http/go-path.ts";
 import { HostAndOriginPolicy } from "../api/http/host-and-origin.ts";
 import { type ApiResponse, emptyResponse, methodNotAllowed, textResponse } from "../api/http/response.ts";
 import { buildMetricsResponse, redirectIfUnclean, sendBadRequest, sendResponse } from "../api/http/send.ts";
-import { tryEachUrl } from "../bootstrap/try-each-url.ts";
+import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import { openClientListeners, type Serving } from "../member/listeners.ts";
 import { hasNoCertificate, openTlsSide } from "../member/node-tls.ts";
-import { getMembers, JOIN_TIMEOUT_MS } from "../peer/cluster-http.ts";
-import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
-import { ClusterFile } from "./cluster-file.ts";
+import { ClusterFile, type KnownCluster } from "./cluster-file.ts";
 import { Endpoints } from "./endpoints.ts";
 import { createProxyMetrics, type ProxyMetrics } from "./metrics.ts";
+import { OwnCluster } from "./own-cluster.ts";
+import { Peers } from "./peers.ts";
 import { createForward, type Forward } from "./reverse.ts";
 import { Tunnels } from "./tunnel.ts";
-import { Upstream } from "./upstream.ts";
+import { type ProxiedCluster, Upstream } from "./upstream.ts";
 
 /** A running proxy. */
 export interface Proxy {
@@ -43,56 +43,60 @@ export interface Proxy {
 
 /** This folder marks a data directory as a proxy's. */
 const PROXY_FOLDER = "proxy";
+/** A member that takes longer to name its cluster counts as silent. A longer `--proxy-dial-timeout` replaces this. */
+const PEER_TIMEOUT_MS = 3000;
 
 /**
  * Finds the members and opens the client listeners.
- * @param findPeers Finds the peer URLs from the flags. It is called only if there is no cluster file, because the
- * discovery token may have expired since the first start.
- * @throws UsageError, EnvironmentError, or the error of `findPeers`.
+ * @throws UsageError, EnvironmentError, or the error of `source.findPeers`.
  */
-export async function startProxy(
-  config: NodeConfig,
-  findPeers: () => Promise<readonly string[]>,
-  logger: Logger,
-): Promise<Proxy> {
+export async function startProxy(config: NodeConfig, source: ClusterSource, logger: Logger): Promise<Proxy> {
   logger.info(MSG.proxyStarting);
   const folder = join(config.dataDir, PROXY_FOLDER);
   const file = new ClusterFile(folder);
-  const peerUrls = await loadPeerUrls(config, file, findPeers, logger);
+  file.createFolder();
+  const known = await loadCluster(config, file, source, logger);
   const dialTimeoutMs = config.proxyDialTimeoutMs;
   const front = await openTlsSide("client", config, logger, { autoTlsFolder: join(folder, "clientCerts") });
   const memberTls = await openMemberTls(config, logger);
   const peerTls = await openPeerTls(config, logger);
   const isReadonly = config.proxy === "readonly";
-  const endpoints = await Endpoints.open({
-    fetchUrls: createMemberList({
-      peerUrls,
-      listeners: config.listenClientUrls,
-      file,
-      tls: peerTls,
-      dialTimeoutMs,
-      logger,
-    }),
-    refreshIntervalMs: config.proxyRefreshIntervalMs,
-    failureWaitMs: config.proxyFailureWaitMs,
-    logger,
-  });
   const upstream = new Upstream({
     tls: memberTls,
     dialTimeoutMs,
     writeTimeoutMs: config.proxyWriteTimeoutMs,
     readTimeoutMs: config.proxyReadTimeoutMs,
   });
+  const stopping = new AbortController();
+  setMaxListeners(0, stopping.signal);
+  const timeoutMs = Math.max(PEER_TIMEOUT_MS, dialTimeoutMs);
+  const cluster = new OwnCluster({
+    known,
+    source,
+    file,
+    peers: new Peers({ tls: peerTls.options, timeoutMs, dialTimeoutMs, signal: stopping.signal }),
+    endpoints: new Endpoints({ failureWaitMs: config.proxyFailureWaitMs, logger }),
+    disconnect: (reason, url) => upstream.disconnect(reason, url),
+    listeners: config.listenClientUrls,
+    refreshIntervalMs: config.proxyRefreshIntervalMs,
+    logger,
+  });
+  const closeUpstream = (): void => {
+    cluster.close();
+    stopping.abort();
+    upstream.close();
+  };
+  await cluster.start();
   const metrics = createProxyMetrics();
   const tunnels = new Tunnels({
-    endpoints,
+    cluster,
     upstream,
     isReadonly,
     logger,
   });
   const onRequest = createHandler({
-    forward: createForward({ endpoints, upstream, metrics, logger }),
-    endpoints,
+    forward: createForward({ cluster, upstream, metrics, logger }),
+    cluster,
     access: new HostAndOriginPolicy(config.cors, []),
     metrics,
     isReadonly,
@@ -113,16 +117,14 @@ export async function startProxy(
     return {
       clientUrls,
       async close(deadlineMs) {
-        endpoints.close();
         const closed = Promise.all(listeners.map((listener) => listener.close(deadlineMs)));
         tunnels.close();
         await closed;
-        upstream.close();
+        closeUpstream();
       },
     };
   } catch (error) {
-    endpoints.close();
-    upstream.close();
+    closeUpstream();
     throw error;
   }
 }
@@ -137,26 +139,24 @@ function toProxyRejection(reason: HttpRejectionReason): HttpRejection {
   };
 }
 
-async function loadPeerUrls(
+async function loadCluster(
   config: NodeConfig,
   file: ClusterFile,
-  findPeers: () => Promise<readonly string[]>,
+  { findPeers, origin }: ClusterSource,
   logger: Logger,
-): Promise<readonly string[]> {
+): Promise<KnownCluster> {
   const kept = file.read();
-  if (kept === undefined) {
-    const found = await findPeers();
-    logger.info({ "peer-urls": found }, MSG.proxyPeerUrls);
-    return found;
+  if (kept === undefined || (origin !== undefined && origin !== kept.origin)) {
+    const peerUrls = await findPeers();
+    logger.info({ "peer-urls": peerUrls }, MSG.proxyPeerUrls);
+    return { peerUrls, origin };
   }
-  const warnIgnored = (what: string): void =>
+  if (origin === undefined && (config.discovery !== "" || config.discoveryV3 !== undefined))
     logger.warn(
       { "cluster-file": file.path },
-      `${what} ignored since the proxy has already been initialized; valid cluster file found`,
+      "discovery token ignored since the proxy has already been initialized; valid cluster file found",
     );
-  if (config.discovery !== "" || config.discoveryV3 !== undefined) warnIgnored("discovery token");
-  if (config.discoverySrv !== "") warnIgnored("DNS SRV discovery");
-  logger.info({ "peer-urls": kept, "cluster-file": file.path }, MSG.proxyStoredPeerUrls);
+  logger.info({ "peer-urls": kept.peerUrls, "cluster-file": file.path }, MSG.proxyStoredPeerUrls);
   return kept;
 }
 
@@ -181,7 +181,7 @@ async function openPeerTls(config: NodeConfig, logger: Logger): Promise<ClientTl
 
 interface HandlerOptions {
   readonly forward: Forward;
-  readonly endpoints: Pick<Endpoints, "available">;
+  readonly cluster: ProxiedCluster;
   readonly access: Pick<HostAndOriginPolicy, "corsHeaders">;
   readonly metrics: ProxyMetrics;
   /** `--proxy readonly`: only GET. */
@@ -194,7 +194,7 @@ interface HandlerOptions {
  * `server/etcdmain/etcd.go` `startProxy`, `server/proxy/httpproxy/proxy.go`.
  */
 export function createHandler(options: HandlerOptions): RequestListener {
-  const { endpoints, access, metrics } = options;
+  const { cluster, access, metrics } = options;
   const handle = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { method = "", url = "", headers } = incoming;
     const target = parseTarget(url);
@@ -215,7 +215,7 @@ export function createHandler(options: HandlerOptions): RequestListener {
     // The member also adds these headers, so they appear twice, as in etcd.
     const cors = access.corsHeaders(headers.origin ?? "");
     if (method === "OPTIONS") sendResponse(outgoing, emptyResponse(200), cors);
-    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, serveConfig(method, endpoints), cors);
+    else if (path === "/v2/config/local/proxy") sendResponse(outgoing, serveConfig(method, cluster), cors);
     else await options.forward(incoming, outgoing, cors);
   };
   return (incoming, outgoing) => {
@@ -223,65 +223,9 @@ export function createHandler(options: HandlerOptions): RequestListener {
   };
 }
 
-function serveConfig(method: string, endpoints: Pick<Endpoints, "available">): ApiResponse {
+/** Lists the endpoints, as etcd does. If there are none, it adds the reason, which doctor and `ctl` show. */
+function serveConfig(method: string, cluster: ProxiedCluster): ApiResponse {
   if (method !== "GET") return methodNotAllowed("GET");
-  const urls = endpoints.available().map(({ url }) => toGoJsonString(url.text));
-  return textResponse(`{"endpoints":[${urls.join(",")}]}\n`);
-}
-
-interface MembersOptions {
-  readonly peerUrls: readonly string[];
-  readonly listeners: NodeConfig["listenClientUrls"];
-  readonly file: ClusterFile;
-  readonly tls: ClientTls;
-  readonly dialTimeoutMs: number;
-  readonly logger: Logger;
-}
-
-/**
- * Fetches the member list from the first peer that responds, and saves the peer URLs for the next start. Source: etcd
- * `server/etcdmain/etcd.go` `startProxy`, `server/etcdserver/cluster_util.go` `GetClusterFromRemotePeers`.
- * Returns a function that fetches the sorted client URLs. It resolves to undefined if no member responds.
- */
-function createMemberList(options: MembersOptions): () => Promise<readonly string[] | undefined> {
-  const { listeners, file, tls, dialTimeoutMs, logger } = options;
-  let { peerUrls } = options;
-  let warned = "";
-  return async () => {
-    const cluster = await tryEachUrl(
-      peerUrls,
-      (url) => getMembers(url, { tls: tls.options, timeoutMs: JOIN_TIMEOUT_MS, dialTimeoutMs }),
-      (url, error) => logger.warn({ address: `${url}/members`, error }, "failed to get cluster response"),
-    );
-    if (cluster === undefined) {
-      logger.warn(
-        { "peer-urls": peerUrls, error: "could not retrieve cluster information from the given URLs" },
-        "failed to get cluster from remote peers",
-      );
-      return undefined;
-    }
-    const found = cluster.members.flatMap((member) => member.peerUrls).toSorted();
-    if (found.join() !== peerUrls.join())
-      logger.info({ from: peerUrls, to: found }, "proxy updated peer URLs");
-    peerUrls = found;
-    try {
-      await file.write(found);
-    } catch (error) {
-      logger.warn({ error }, "proxy failed to write cluster file");
-    }
-    const lacking = cluster.members
-      .filter((member) => lacksClientUrl(member, listeners))
-      .map(({ name, clientUrls }) => `${name}=${clientUrls.join()}`);
-    if (lacking.length > 0 && lacking.join() !== warned)
-      logger.warn(
-        {
-          members: lacking,
-          hint: "restart each of them with its own address in --advertise-client-urls and --listen-client-urls",
-        },
-        "members advertise client URLs that lead to this proxy's own machine",
-      );
-    warned = lacking.join();
-    const clientUrls = cluster.members.flatMap((member) => member.clientUrls);
-    return clientUrls.filter((url) => !isOwnUrl(url, listeners)).toSorted();
-  };
+  const endpoints = cluster.endpoints.confirmed().map(({ url }) => url.text);
+  return textResponse(`${JSON.stringify({ endpoints, ...(endpoints.length === 0 && cluster.explain()) })}\n`);
 }

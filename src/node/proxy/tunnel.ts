@@ -1,17 +1,28 @@
-/**
- * Relays HTTP/2 connections, such as gRPC, to a member without parsing them. etcd's v2 proxy closes them instead.
- *
- * If no member is reachable, the connection closes without any frame. A gRPC client treats any frame as a working
- * server and reconnects without backoff (3,000 times a second, measured).
- */
+/** Relays HTTP/2 connections, such as gRPC, to a member without parsing them. etcd's v2 proxy closes them instead. */
+import { performServerHandshake } from "node:http2";
 import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
+import { Code } from "#etcd-api/proto/rpc-error.ts";
+import { percentEncode } from "#etcd-api/server/percent-encode.ts";
+import { formatProblem } from "#lib/errors.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
-import { describeNoResponse, type Endpoints } from "./endpoints.ts";
-import type { Upstream } from "./upstream.ts";
+import { truncateMiddle } from "#lib/truncate.ts";
+import type { ProxiedCluster, Upstream } from "./upstream.ts";
+
+/**
+ * Without a member, a connection waits this long before it gets an error, and hears nothing until then. That bridges a
+ * member's restart, and lets a client use its other endpoints. It also slows the client down: after any frame, gRPC
+ * reconnects without backoff (3,000 times a second, measured). etcdctl gives up after 5 s.
+ */
+const WAIT = { limitMs: 3000, pauseMs: 250 };
+/** The time that the client then has to make a call, and so to hear the reason. */
+const REFUSAL_MS = 1000;
+/** Clients limit the trailers to 8 KiB. */
+const MESSAGE_LENGTH_MAX = 2000;
 
 export interface TunnelsOptions {
-  readonly endpoints: Pick<Endpoints, "available">;
+  readonly cluster: ProxiedCluster;
   readonly upstream: Upstream;
   /** A read-only proxy relays nothing, because it cannot tell writes from reads. */
   readonly isReadonly: boolean;
@@ -40,32 +51,29 @@ export class Tunnels {
   }
 
   async #forward(client: Socket): Promise<void> {
-    const { endpoints, upstream, isReadonly } = this.#options;
+    const { cluster, upstream, isReadonly } = this.#options;
     if (isReadonly) {
       this.#info({}, "a read-only proxy forwards HTTP/1.1 only");
       client.destroy();
       return;
     }
-    const available = endpoints.available();
-    for (const endpoint of available) {
-      try {
-        const member = await upstream.dialHttp2(endpoint.url);
-        splice(client, member);
-        return;
-      } catch (error) {
-        if (client.destroyed) return;
-        this.#info({ url: endpoint.url.text, error }, "failed to direct connection");
-        endpoint.fail();
-      }
+    const untilMs = performance.now() + WAIT.limitMs;
+    while (!client.destroyed) {
+      if (performance.now() >= untilMs) return refuse(client, `proxy: ${formatProblem(cluster.explain())}`);
+      const connection = await upstream.connect({
+        cluster,
+        candidates: cluster.endpoints.available(),
+        protocol: "h2",
+        onFailure: ({ url }, error) => this.#info({ url: url.text, error }, "failed to direct connection"),
+      });
+      if (connection !== undefined) return splice(client, connection.socket);
+      await sleep(WAIT.pauseMs);
     }
-    this.#info({}, describeNoResponse(available));
-    client.destroy();
   }
 }
 
 /** Pipes both directions with backpressure until either side closes. */
 function splice(client: Socket, member: Socket): void {
-  member.on("error", () => member.destroy());
   if (client.destroyed) {
     member.destroy();
     return;
@@ -74,4 +82,22 @@ function splice(client: Socket, member: Socket): void {
   member.once("close", () => client.destroySoon());
   client.pipe(member);
   member.pipe(client);
+}
+
+/** Fails the client's waiting calls with a reason, and then makes it reconnect. */
+function refuse(client: Socket, message: string): void {
+  const session = performServerHandshake(client, { settings: { maxConcurrentStreams: 100 } });
+  const headers = {
+    ":status": 200,
+    "content-type": "application/grpc",
+    "grpc-status": Code.unavailable,
+    "grpc-message": percentEncode(truncateMiddle(message, MESSAGE_LENGTH_MAX)),
+  };
+  const timer = setTimeout(() => session.destroy(), REFUSAL_MS);
+  session.on("error", () => client.destroy()).once("close", () => clearTimeout(timer));
+  session.on("stream", (stream) => {
+    stream.on("error", () => undefined).resume();
+    if (!stream.closed) stream.respond(headers, { endStream: true });
+    session.close();
+  });
 }

@@ -1,20 +1,17 @@
 /**
- * The v2 proxy's connections to members. Source: etcd `client/pkg/transport` `NewTimeoutTransport`,
- * `server/proxy/httpproxy/proxy.go`.
+ * A proxy's connections to members. Nothing is sent on a new connection until its member has confirmed the cluster.
+ * Source: etcd `client/pkg/transport` `NewTimeoutTransport`, `server/proxy/httpproxy/proxy.go`.
  */
-import type { IncomingMessage } from "node:http";
+import type { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
-import { getErrorCode } from "#lib/errors.ts";
-import { type DialOptions, dial } from "#net/client/dial.ts";
+import { assert } from "#lib/assert.ts";
+import { dial } from "#net/client/dial.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
-import {
-  ConnectionPool,
-  finishRequest,
-  type RequestOptions,
-  startRequest,
-} from "#net/client/http-request.ts";
+import { ConnectionPool, type RequestOptions, startRequest } from "#net/client/http-request.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { enforceDeadlines } from "#net/server/deadlines.ts";
+import type { Endpoint } from "./endpoints.ts";
+import type { OwnCluster } from "./own-cluster.ts";
 
 /** The limit on idle connections to each member. */
 const IDLE_CONNECTIONS_MAX = 128;
@@ -22,6 +19,8 @@ const IDLE_CONNECTIONS_MAX = 128;
 const IDLE_MS = 90_000;
 const HANDSHAKE_MS = 10_000;
 const HEADER_BYTES_MAX = 10 * 1024 * 1024;
+/** If a connection is not ready after this time, the next member is tried as well. RFC 8305 §5 has the same delay. */
+const ATTEMPT_DELAY_MS = 250;
 
 export interface UpstreamOptions {
   readonly tls: ClientTls;
@@ -32,49 +31,116 @@ export interface UpstreamOptions {
   readonly readTimeoutMs: number;
 }
 
-export interface Outbound extends Pick<RequestOptions, "method" | "path" | "headers" | "signal"> {
-  readonly body: Buffer | undefined;
+export type ProxiedCluster = Pick<OwnCluster, "endpoints" | "verify" | "explain">;
+
+export interface Connection {
+  readonly endpoint: Endpoint;
+  readonly socket: Socket;
 }
+
+export interface ConnectOptions {
+  readonly cluster: ProxiedCluster;
+  readonly candidates: readonly Endpoint[];
+  readonly protocol: "h2" | "http/1.1";
+  /** Called for each endpoint that fails before another one has succeeded. */
+  readonly onFailure: (endpoint: Endpoint, error: unknown) => void;
+}
+
+/** The proxy itself has closed the connection, so the member may still carry out the request later. */
+export class DisconnectedError extends Error {}
 
 export class Upstream {
   readonly #pool = new ConnectionPool(IDLE_CONNECTIONS_MAX, IDLE_MS);
-  readonly #http1: Partial<RequestOptions>;
-  readonly #http2: DialOptions;
+  readonly #options: UpstreamOptions;
+  /** The open connections, with their client URLs. */
+  readonly #sockets = new Map<Socket, string>();
 
-  constructor({ tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs }: UpstreamOptions) {
-    const buildDialOptions = (protocol: string): DialOptions => ({
+  constructor(options: UpstreamOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns the first connection that is established and verified, or undefined if all candidates fail. The attempts
+   * overlap, so a silent member does not hold up the others.
+   */
+  connect({ cluster, candidates, protocol, onFailure }: ConnectOptions): Promise<Connection | undefined> {
+    const { promise, resolve } = Promise.withResolvers<Connection | undefined>();
+    const waiting = [...candidates];
+    let running = 0;
+    let isDone = false;
+    let timer: NodeJS.Timeout | undefined;
+    const attemptNext = async (): Promise<void> => {
+      clearTimeout(timer);
+      const endpoint = waiting.shift();
+      if (endpoint === undefined) {
+        if (running === 0) resolve(undefined);
+        return;
+      }
+      running++;
+      timer = setTimeout(() => void attemptNext(), ATTEMPT_DELAY_MS);
+      try {
+        const socket = await this.#open(endpoint, protocol, cluster);
+        if (isDone) return void socket.destroy();
+        isDone = true;
+        clearTimeout(timer);
+        // Otherwise every request would wait for the slower member again.
+        if (endpoint !== candidates[0]) cluster.endpoints.prefer(endpoint);
+        resolve({ endpoint, socket });
+      } catch (error) {
+        running--;
+        endpoint.fail(error);
+        if (isDone) return;
+        onFailure(endpoint, error);
+        void attemptNext();
+      }
+    };
+    void attemptNext();
+    return promise;
+  }
+
+  /** Whether `startRequest` can do without a new connection, if it is called at once. */
+  hasIdle(target: DialTarget): boolean {
+    return this.#pool.hasIdle(target);
+  }
+
+  /** @param options Without a `socket` from `connect`, the request uses an idle connection. */
+  startRequest(options: Omit<RequestOptions, "pool">): ClientRequest {
+    const { socket, target } = options;
+    assert(socket !== undefined || this.hasIdle(target), () => `no verified connection to ${target.text}`);
+    const request = startRequest({ ...options, pool: this.#pool, headerBytesMax: HEADER_BYTES_MAX });
+    // Another request has freed a connection in the meantime, and the pool has taken that one.
+    if (request.reusedSocket) socket?.destroy();
+    return request;
+  }
+
+  /** Closes the connections to one client URL, or to all. */
+  disconnect(reason: string, target?: DialTarget): void {
+    for (const [socket, url] of this.#sockets)
+      if (target === undefined || url === target.text) socket.destroy(new DisconnectedError(reason));
+  }
+
+  close(): void {
+    for (const socket of this.#sockets.keys()) socket.destroy();
+  }
+
+  async #open(endpoint: Endpoint, protocol: string, cluster: ProxiedCluster): Promise<Socket> {
+    const { tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs } = this.#options;
+    const socket = await dial(endpoint.url, {
       tls: () => ({ ...tls.options(), ALPNProtocols: [protocol] }),
       dialTimeoutMs,
       handshakeTimeoutMs: HANDSHAKE_MS,
     });
-    this.#http2 = buildDialOptions("h2");
-    this.#http1 = {
-      ...buildDialOptions("http/1.1"),
-      headerBytesMax: HEADER_BYTES_MAX,
-      // Like Go, apply the read deadline to idle connections as well.
-      onConnect: (socket) => enforceDeadlines(socket, { writeMs, readMs, reading: () => true }),
-    };
-  }
-
-  /** Resolves when the response's headers arrive, whatever its status. */
-  async send(target: DialTarget, { body, ...head }: Outbound): Promise<IncomingMessage> {
-    const options = { ...this.#http1, ...head, target, pool: this.#pool };
-    const request = startRequest(options);
+    this.#sockets.set(socket, endpoint.url.text);
+    socket.on("error", () => socket.destroy()).once("close", () => this.#sockets.delete(socket));
     try {
-      return await finishRequest(request, body);
+      await cluster.verify(endpoint);
+      if (socket.destroyed) throw socket.errored ?? new Error("the member has closed the connection");
     } catch (error) {
-      // Retry once on a new connection: a member that has just closed an idle connection may still be healthy.
-      const code = getErrorCode(error);
-      if (!request.reusedSocket || (code !== "ECONNRESET" && code !== "EPIPE")) throw error;
-      return finishRequest(startRequest({ ...options, pool: undefined }), body);
+      socket.destroy();
+      throw error;
     }
-  }
-
-  dialHttp2(target: DialTarget): Promise<Socket> {
-    return dial(target, this.#http2);
-  }
-
-  close(): void {
-    this.#pool.close();
+    // Like Go, apply the read deadline to idle connections as well.
+    if (protocol !== "h2") enforceDeadlines(socket, { writeMs, readMs, reading: () => true });
+    return socket;
   }
 }

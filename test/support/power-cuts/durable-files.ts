@@ -152,11 +152,15 @@ function describeNode(open: OpenDisk): void {
 
   test("a proxy has the peers that it has saved", async (context) => {
     const disk = await open(context);
-    const save = (url: string) => new ClusterFile(join(disk.folder, "proxy")).write([url]);
+    const save = (url: string): Promise<void> => {
+      const file = new ClusterFile(join(disk.folder, "proxy"));
+      file.createFolder();
+      return file.write({ peerUrls: [url] });
+    };
     await expectDurable(disk, {
       before: undefined,
       changes: ["http://old:2380", "http://new:2380"].map((url) => ({ make: () => save(url), after: url })),
-      restart: (copy) => new ClusterFile(join(copy, "proxy")).read()?.join(),
+      restart: (copy) => new ClusterFile(join(copy, "proxy")).read()?.peerUrls.join(),
     });
   });
 

@@ -75,7 +75,10 @@ describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
     await Promise.all(others.map(async ({ program }) => program.stop("SIGKILL")));
     await expect
       .poll(async () => v2(proxy.url, "/v2/keys/a"))
-      .toEqual({ status: 503, text: '{"message":"httpproxy: zero endpoints currently available"}' });
+      .toEqual({
+        status: 503,
+        text: expect.stringContaining("httpproxy: zero endpoints currently available"),
+      });
     expect((await v2(proxy.url, "/metrics")).text).toMatch(
       /etcd_proxy_dropped_total\{method="GET",proxying_error="zero_endpoints"\} [1-9]/,
     );
@@ -86,7 +89,7 @@ describe.each(selectPrograms("etcd 3.5", "etcd 3.4"))("%s", (_name, found) => {
     // A restarted proxy remembers its cluster.
     await proxy.program.stop("SIGTERM");
     const kept = JSON.parse(readFileSync(join(proxy.dataDir, "proxy", "cluster"), "utf8")) as object;
-    expect(kept).toEqual({ PeerURLs: members.map(({ peerUrl }) => peerUrl).toSorted() });
+    expect(kept).toMatchObject({ PeerURLs: members.map(({ peerUrl }) => peerUrl).toSorted() });
     const again = await startProxy(lab, "p1", ["--discovery", "http://127.0.0.1:9/gone"]);
     expect(await etcdctl(lab, etcd, [again.url], "2", DIRECT, "get", "/a")).toBe("two");
   });

@@ -14,7 +14,7 @@ vi.mock("#node/proxy/start.ts", () => ({ startProxy: vi.fn<typeof startProxy>() 
 beforeEach(() => {
   process.chdir(createTemporaryFolder());
   vi.mocked(startMember).mockRejectedValue(new RefusedError("flags", "starts a member"));
-  vi.mocked(startProxy).mockImplementation(async (_config, findPeers) => {
+  vi.mocked(startProxy).mockImplementation(async (_config, { findPeers }) => {
     throw new RefusedError("flags", `starts a proxy for ${(await findPeers()).join()}`);
   });
 });

@@ -248,3 +248,17 @@ test.each([
     message,
   );
 });
+
+test("doctor reports a proxy whose stored cluster is gone, and names the file to delete", async () => {
+  const saved = JSON.stringify({ PeerURLs: [otherUrl], ClusterID: "7" });
+  const dataDir = createFolderWith({ "proxy/cluster": saved });
+  const [, ...flags] = buildMemberCommand({ ...MEMBER, dataDir }, `--initial-cluster=b=${otherUrl}`);
+  expect(await examine([], ["quorate", "node", "--proxy=on", ...flags])).toContainEqual(
+    expect.objectContaining({
+      code: "proxy_without_cluster",
+      severity: "error",
+      what: expect.stringContaining("no member of this proxy's cluster 7 answers"),
+      fix: expect.stringContaining(`delete ${dataDir}/proxy/cluster`),
+    }),
+  );
+});

@@ -33,7 +33,7 @@ describe("the proxy itself", () => {
       "Method Not Allowed\n",
     ]);
     const none = await fetch(`${(await openProxy([])).url}/v2/config/local/proxy`);
-    expect(await none.text()).toBe('{"endpoints":[]}\n');
+    expect(await none.text()).toBe('{"endpoints":[],"problem":"100% lost","advice":"look again"}\n');
   });
 
   test("serves its own metrics at /metrics", async () => {
@@ -181,12 +181,12 @@ describe("the proxy", () => {
     expect(await getKey()).toEqual([
       502,
       "application/json",
-      '{"message":"httpproxy: unable to get response from 2 endpoint(s)"}',
+      '{"message":"httpproxy: unable to get response from 2 endpoint(s): 100% lost; look again"}',
     ]);
     expect(await getKey()).toEqual([
       503,
       "application/json",
-      '{"message":"httpproxy: zero endpoints currently available"}',
+      '{"message":"httpproxy: zero endpoints currently available: 100% lost; look again"}',
     ]);
     expect(await counters(proxy)).toEqual(
       expect.arrayContaining([
@@ -216,6 +216,59 @@ describe("the proxy", () => {
     expect(await (await fetch(`${proxy.url}/b`)).text()).toBe("got");
     expect(requests).toBe(3);
     expect(proxy.failed).toEqual([]);
+  });
+
+  test("sends nothing on a new connection until its member is verified, even when it retries", async () => {
+    const stray = await openMember((_incoming, outgoing) => outgoing.end("first"));
+    const member = await openMember((_incoming, outgoing) => outgoing.end("second"));
+    const checks: string[] = [];
+    let isStray = false;
+    const proxy = await openProxy([stray.url, member.url], {
+      verify({ url }) {
+        checks.push(url.text);
+        return isStray && url.text === stray.url ? Promise.reject(new Error("stray")) : Promise.resolve();
+      },
+    });
+    const put = async (): Promise<string> => (await fetch(`${proxy.url}/a`, { method: "PUT" })).text();
+    expect([await put(), await put(), checks]).toEqual(["first", "first", [stray.url]]);
+
+    // The proxy only learns that its idle connection is dead when it uses it.
+    isStray = true;
+    stray.server.removeAllListeners("request").on("request", ({ socket }) => socket.resetAndDestroy());
+    expect(await put()).toBe("second");
+    expect(checks).toEqual([stray.url, stray.url, member.url]);
+  });
+
+  test("tries another member while a check hangs, and then prefers that one", async () => {
+    const silent = await openMember((_incoming, outgoing) => outgoing.end("late"));
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const hanging = Promise.withResolvers<void>();
+    const proxy = await openProxy([silent.url, member.url], {
+      verify: ({ url }) => (url.text === silent.url ? hanging.promise : Promise.resolve()),
+    });
+    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
+    hanging.resolve();
+    await expect.poll(() => silent.sockets.size).toBe(0);
+    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
+    expect(silent.seen).toEqual([]);
+  });
+
+  test.each([
+    ["GET", "got"],
+    ["PUT", '{"message":"httpproxy: silent; the request may still take effect"}'],
+  ])("answers a %s whose member it has given up on with %s", async (method, expected) => {
+    const silent = await openMember(() => proxy.upstream.disconnect("silent"));
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const proxy = await openProxy([silent.url, member.url]);
+    expect(await (await fetch(`${proxy.url}/a`, { method })).text()).toBe(expected);
+  });
+
+  test("fails its health check with the reason if it has no member", async () => {
+    const response = await fetch(`${(await openProxy([])).url}/health?serializable=true`);
+    expect([response.status, await response.json()]).toEqual([
+      503,
+      { health: "false", reason: "zero endpoints currently available: 100% lost; look again" },
+    ]);
   });
 
   test("tries the next member after the read timeout", async () => {

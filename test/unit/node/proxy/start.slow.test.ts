@@ -2,7 +2,7 @@
 
 import dns from "node:dns";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -35,15 +35,19 @@ async function start(
   peerUrls: readonly string[],
   flags: readonly string[] = [],
   dataDir = newDataDir(),
+  origin?: string,
 ): Promise<Started> {
   const lines: string[] = [];
   let asked = 0;
   const given = ["--proxy=on", `--data-dir=${dataDir}`, "--listen-client-urls=http://127.0.0.1:0", ...flags];
   const proxy = await startProxy(
     buildNodeConfig("--proxy-dial-timeout=60000", ...given),
-    () => {
-      asked++;
-      return Promise.resolve(peerUrls);
+    {
+      origin,
+      findPeers() {
+        asked++;
+        return Promise.resolve(peerUrls);
+      },
     },
     createLogger("info", (line) => lines.push(line)),
   );
@@ -51,8 +55,12 @@ async function start(
   return { ...proxy, dataDir, lines, asked: () => asked };
 }
 
-/** Opens a fake single-member cluster that uses one URL for both peers and clients. */
-async function openCluster(answer = "got", advertised = {}): Promise<FakeMember> {
+/** Opens a fake member that uses one URL for both peers and clients. */
+async function openCluster(
+  answer = "got",
+  advertised = {},
+  others: readonly object[] = [],
+): Promise<FakeMember> {
   const member: FakeMember = await openMember((incoming, outgoing) => {
     if (incoming.url !== "/members") {
       outgoing.end(answer);
@@ -60,7 +68,7 @@ async function openCluster(answer = "got", advertised = {}): Promise<FakeMember>
     }
     outgoing.writeHead(200, { "Content-Type": "application/json", "X-Etcd-Cluster-Id": "cdf818194e3a8c32" });
     const one = { id: 1, peerURLs: [member.url], name: "m1", clientURLs: [member.url], ...advertised };
-    outgoing.end(`${JSON.stringify([one])}\n`);
+    outgoing.end(`${JSON.stringify([one, ...others])}\n`);
   });
   return member;
 }
@@ -69,11 +77,14 @@ const text = async (proxy: Proxy, path = "/v2/keys/a"): Promise<string> =>
   (await fetch(`${proxy.clientUrls[0]}${path}`)).text();
 
 test("the proxy finds the members through any live peer, and saves their URLs", async () => {
-  const member = await openCluster();
+  const dead = await findUnusedUrl();
+  const member = await openCluster("got", {}, [{ id: 2, peerURLs: [dead] }]);
   const proxy = await start([await findUnusedUrl(), member.url]);
   expect(await text(proxy)).toBe("got");
   const file = join(proxy.dataDir, "proxy", "cluster");
-  expect(readFileSync(file, "utf8")).toBe(`{"PeerURLs":["${member.url}"]}`);
+  expect(readFileSync(file, "utf8")).toBe(
+    `{"PeerURLs":${JSON.stringify([member.url, dead].toSorted())},"ClusterID":"cdf818194e3a8c32"}`,
+  );
   const log = proxy.lines.join("");
   for (const msg of [
     "v2 API proxy starting",
@@ -94,7 +105,7 @@ test.each(["localhost", "127.0.0.1", "0.0.0.0"])(
     const advertised = own.replace("127.0.0.1", host);
     const member = await openCluster("got", { clientURLs: [advertised] });
     const proxy = await start([member.url], [`--listen-client-urls=${own}`]);
-    expect(await text(proxy, "/v2/config/local/proxy")).toBe('{"endpoints":[]}\n');
+    expect(await text(proxy, "/v2/config/local/proxy")).toMatch(/^\{"endpoints":\[\],.*has no client URL/);
     expect(proxy.lines.find((line) => line.includes("--advertise-client-urls"))).toContain(advertised);
   },
 );
@@ -121,6 +132,23 @@ test("the proxy prefers its saved peer URLs to its flags", async () => {
   );
 });
 
+test("a restarted proxy refuses another cluster at its peer URL, unless its file has no ID or another origin", async () => {
+  const member = await openCluster();
+  const restart = async (saved: object, origin?: string): Promise<string> => {
+    const dataDir = newDataDir();
+    mkdirSync(join(dataDir, "proxy"));
+    writeFileSync(join(dataDir, "proxy/cluster"), JSON.stringify({ PeerURLs: [member.url], ...saved }));
+    return text(await start([member.url], [], dataDir, origin));
+  };
+  const refusal = /cluster 7 answers: .* cluster cdf818194e3a8c32; .* delete \S+\/proxy\/cluster and/;
+  expect(await restart({ ClusterID: "7" })).toMatch(refusal);
+  expect(await restart({ ClusterID: "7", Origin: "a" }, "a")).toMatch(refusal);
+  expect(await restart({ ClusterID: "7", Origin: "a" })).toMatch(refusal);
+  expect(member.seen.filter(({ line }) => line !== "GET /members")).toEqual([]);
+  expect(await restart({ ClusterID: "7", Origin: "a" }, "b")).toBe("got");
+  expect(await restart({})).toBe("got");
+});
+
 test("the proxy starts while no member responds, and finds one that starts later", async () => {
   const member = await openCluster();
   let isUp = false;
@@ -131,7 +159,9 @@ test("the proxy starts while no member responds, and finds one that starts later
     else incoming.socket.destroy();
   });
   const proxy = await start([member.url], ["--proxy-refresh-interval=50"]);
-  expect(await text(proxy)).toBe('{"message":"httpproxy: zero endpoints currently available"}');
+  expect(await text(proxy)).toContain(
+    `zero endpoints currently available: this proxy cannot tell yet which cluster is its own: the peer URL ${member.url} does not answer`,
+  );
   isUp = true;
   await expect.poll(() => text(proxy), { interval: 20 }).toBe("got");
 });
@@ -299,10 +329,19 @@ test("the proxy gives up on a silent member after --proxy-read-timeout", async (
 describe("with the clock stopped, the proxy", () => {
   beforeEach(() => stopClock("setTimeout", "clearTimeout", "setInterval", "clearInterval"));
 
+  /** A refresh in the middle of a test would change the order of the endpoints. */
+  const RARELY = "--proxy-refresh-interval=3600000";
+
   async function send({ clientUrls: [url = ""] }: Proxy, path: string, body?: string): Promise<string> {
     const request: MemberRequest =
       body === undefined ? { method: "GET", path } : { method: "PUT", path, body };
     return (await requestMember(url, request, { timeoutMs: 3_600_000 })).body;
+  }
+
+  /** Opens a cluster with two client URLs. The proxy tries this one first, and the other one works. */
+  async function openClusterWith(url: string): Promise<FakeMember> {
+    vi.spyOn(Math, "random").mockReturnValue(0.999);
+    return openCluster("", { clientURLs: [url, (await openCluster()).url] });
   }
 
   /** Returns the endpoints that the proxy would use. */
@@ -313,9 +352,9 @@ describe("with the clock stopped, the proxy", () => {
 
   test("avoids a failed member for --proxy-failure-wait", async () => {
     const dead = await findUnusedUrl();
-    const member = await openCluster("", { clientURLs: [dead] });
-    const proxy = await start([member.url], ["--proxy-failure-wait=9000"]);
-    expect(await send(proxy, "/v2/keys/a")).toContain("unable to get response");
+    const member = await openClusterWith(dead);
+    const proxy = await start([member.url], [RARELY, "--proxy-failure-wait=9000"]);
+    expect(await send(proxy, "/v2/keys/a")).toBe("got");
     expect(await listEndpointsAfter(proxy, 8999)).not.toContain(dead);
     expect(await listEndpointsAfter(proxy, 1)).toContain(dead);
   });
@@ -331,8 +370,8 @@ describe("with the clock stopped, the proxy", () => {
 
   test("gives up connecting to a member after --proxy-dial-timeout", async () => {
     const url = "http://slow.test:2379";
-    const member = await openCluster("", { clientURLs: [url] });
-    const proxy = await start([member.url], ["--proxy-dial-timeout=9000"]);
+    const member = await openClusterWith(url);
+    const proxy = await start([member.url], [RARELY, "--proxy-dial-timeout=9000"]);
     // A connection over loopback never hangs, so let the lookup of the member's name hang instead.
     const dialing = Promise.withResolvers<void>();
     vi.spyOn(dns, "lookup").mockImplementation(() => dialing.resolve());
@@ -340,7 +379,7 @@ describe("with the clock stopped, the proxy", () => {
     await dialing.promise;
     expect(await listEndpointsAfter(proxy, 8999)).toContain(url);
     expect(await listEndpointsAfter(proxy, 1)).not.toContain(url);
-    expect(await response).toContain("unable to get response");
+    expect(await response).toBe("got");
   });
 
   test("gives up on a member that does not read after --proxy-write-timeout", async () => {
@@ -348,8 +387,11 @@ describe("with the clock stopped, the proxy", () => {
     onTestFinished(() => void stalled.close());
     await once(stalled, "listening");
     const url = `http://127.0.0.1:${(stalled.address() as AddressInfo).port}`;
-    const member = await openCluster("", { clientURLs: [url] });
-    const proxy = await start([member.url], ["--proxy-write-timeout=15000", "--proxy-failure-wait=60000"]);
+    const member = await openClusterWith(url);
+    const proxy = await start(
+      [member.url],
+      [RARELY, "--proxy-write-timeout=15000", "--proxy-failure-wait=60000"],
+    );
     // The body is too large for the kernel's buffers.
     const response = send(proxy, "/v2/keys/a", "v".repeat(30 * 2 ** 20));
     const [socket] = (await once(stalled, "connection")) as [Socket];
@@ -358,6 +400,6 @@ describe("with the clock stopped, the proxy", () => {
     expect(await listEndpointsAfter(proxy, 14_999)).toContain(url);
     // The deadline is checked in steps of a fifth.
     expect(await listEndpointsAfter(proxy, 3001)).not.toContain(url);
-    expect(await response).toContain("unable to get response");
+    expect(await response).toBe("got");
   });
 });

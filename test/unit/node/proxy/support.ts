@@ -2,16 +2,15 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { silentLogger } from "#lib/log/logger.ts";
-import { parseDialTarget } from "#net/client/dial-target.ts";
+import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { Listener } from "#net/server/listener.ts";
 import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
-import type { Endpoint } from "#node/proxy/endpoints.ts";
+import { Endpoints } from "#node/proxy/endpoints.ts";
 import { createProxyMetrics, type ProxyMetrics } from "#node/proxy/metrics.ts";
 import { createForward } from "#node/proxy/reverse.ts";
 import { createHandler } from "#node/proxy/start.ts";
 import { Tunnels } from "#node/proxy/tunnel.ts";
-import { Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
+import { type ProxiedCluster, Upstream, type UpstreamOptions } from "#node/proxy/upstream.ts";
 import { getFreePort } from "#test/support/ports.ts";
 
 export interface FakeMember {
@@ -58,40 +57,42 @@ export interface TestProxy {
   readonly port: number;
   readonly metrics: ProxyMetrics;
   readonly tunnels: Tunnels;
+  readonly upstream: Upstream;
   /** Members that failed, in order. */
   readonly failed: string[];
 }
 
 export interface TestProxyOptions extends Partial<Omit<UpstreamOptions, "tls">> {
   readonly isReadonly?: boolean;
+  /** Without it, every member belongs to the cluster. */
+  readonly verify?: ProxiedCluster["verify"];
 }
 
 export async function openProxy(urls: readonly string[], options: TestProxyOptions = {}): Promise<TestProxy> {
   const failed: string[] = [];
-  const endpoints = {
-    available: (): Endpoint[] =>
-      urls
-        .filter((url) => !failed.includes(url))
-        .map((text) => {
-          const url = parseDialTarget(text);
-          if (url === undefined) throw new Error(text);
-          return { url, fail: () => failed.push(text) };
-        }),
-  };
+  const logger = createLogger("info", (line) => {
+    const { msg, endpoint } = JSON.parse(line) as { msg: string; endpoint: string };
+    if (msg === "marked endpoint unavailable") failed.push(endpoint);
+  });
+  // With this number, the shuffle keeps the order.
+  const endpoints = new Endpoints({ failureWaitMs: 3_600_000, logger, random: () => 0.999 });
+  endpoints.update(urls.map((url) => ({ peerUrls: [], clientUrls: [url] })));
+  const { verify = () => Promise.resolve() } = options;
+  const cluster = { endpoints, verify, explain: () => ({ problem: "100% lost", advice: "look again" }) };
   const { isReadonly = false } = options;
   const tls = { options: () => ({}) };
   const timeouts = { dialTimeoutMs: 30_000, writeTimeoutMs: 60_000, readTimeoutMs: 0, ...options };
   const upstream = new Upstream({ tls, ...timeouts });
   const metrics = createProxyMetrics();
   const tunnels = new Tunnels({
-    endpoints,
+    cluster,
     upstream,
     isReadonly,
     logger: silentLogger,
   });
   const onRequest = createHandler({
-    forward: createForward({ endpoints, upstream, metrics, logger: silentLogger }),
-    endpoints,
+    forward: createForward({ cluster, upstream, metrics, logger: silentLogger }),
+    cluster,
     access: new HostAndOriginPolicy(["*"], []),
     metrics,
     isReadonly,
@@ -125,7 +126,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     await listener.close(0);
   });
   const [url = ""] = listener.urls;
-  return { url, port: Number(new URL(url).port), metrics, tunnels, failed };
+  return { url, port: Number(new URL(url).port), metrics, tunnels, upstream, failed };
 }
 
 /** Writes bytes and reads until the other side closes. */

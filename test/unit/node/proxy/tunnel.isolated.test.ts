@@ -1,6 +1,8 @@
 /** The proxy tunnels HTTP/2 connections to a member as raw bytes. */
+import { once } from "node:events";
 import { connect as connectHttp2, createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { exchange, findUnusedUrl, openProxy } from "./support.ts";
 
@@ -36,11 +38,35 @@ test("the proxy tunnels HTTP/2 to the first live member", async () => {
   expect(proxy.failed).toEqual([dead]);
 });
 
-test("the proxy closes an HTTP/2 connection if no member is reachable or it is read-only", async () => {
-  expect(await exchange((await openProxy([])).port, PREFACE)).toBe("");
+test("the proxy sends no byte to a member that fails its check", async () => {
+  const stray = await openRawMember();
+  const proxy = await openProxy([stray.url, await openHttp2Member()], {
+    verify: ({ url }) => (url.text === stray.url ? Promise.reject(new Error("stray")) : Promise.resolve()),
+  });
+  const session = connectHttp2(proxy.url);
+  onTestFinished(() => session.destroy());
+  expect(await text(session.request({ ":path": "/a" }))).toBe("second /a");
+  expect(await text(await stray.accepted)).toBe("");
+});
+
+test("without a member, a gRPC call waits, fails with the reason, and its connection is closed", async () => {
   const proxy = await openProxy([await findUnusedUrl()]);
-  expect(await exchange(proxy.port, PREFACE)).toBe("");
+  const session = connectHttp2(proxy.url);
+  onTestFinished(() => session.destroy());
+  const startedAt = performance.now();
+  const settled = once(session, "remoteSettings").then(() => performance.now() - startedAt);
+  const closed = once(session, "close");
+  const [headers] = await once(
+    session.request({ ":method": "POST", ":path": "/a" }).end().resume(),
+    "response",
+  );
+  expect(headers).toMatchObject({ "grpc-status": "14", "grpc-message": "proxy: 100%25 lost; look again" });
+  expect(await settled).toBeGreaterThan(2900);
+  await closed;
   expect(proxy.failed).toHaveLength(1);
+});
+
+test("a read-only proxy closes an HTTP/2 connection", async () => {
   const readonly = await openProxy([await openHttp2Member()], { isReadonly: true });
   expect(await exchange(readonly.port, PREFACE)).toBe("");
   expect(readonly.failed).toEqual([]);

@@ -43,6 +43,10 @@ test.for([
   [`${OK}{"quorate":"0.2.0"}`, expect.stringContaining("HERE is a discovery service, not a member")],
   [`${OK}{"endpoints":[]}`, expect.stringContaining("HERE is a proxy that has not reached any member")],
   [
+    `${OK}{"endpoints":[],"problem":"it is lost\\u001b[2J","advice":"reset it"}`,
+    expect.stringMatching(/^HERE is a proxy that is not forwarding: it is lost[ -~]+; reset it$/),
+  ],
+  [
     `${OK}{"endpoints":["http://b:2379","http://\x1b[2J","http://$(reboot)","http://[::1]:2379"]}`,
     "HERE is etcd's v2 proxy, which forwards only the v2 API; use the members' endpoints: http://[::1]:2379,http://b:2379",
   ],

@@ -1,0 +1,58 @@
+/** Chooses a cluster as the examined proxy does, without writing its cluster file. */
+
+import { join } from "node:path";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import type { ClientTls } from "#net/pki/tls.ts";
+import { adviseOnRefusal, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
+import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
+import { Peers } from "#node/proxy/peers.ts";
+import type { FoundingPeers } from "../diagnose-cluster.ts";
+import { error, type ReportSection } from "../finding.ts";
+import { requireExpectedError } from "../node-messages.ts";
+
+export interface ProxyReport {
+  readonly section: ReportSection;
+  /** The peers to examine next. The members may all have changed since the proxy got its flags. */
+  readonly peers: FoundingPeers["peers"];
+}
+
+/**
+ * Returns undefined if the proxy would still wait for its token or its records, which other sections report.
+ * @param found The peers that the proxy's flags lead to.
+ * @param tls The TLS settings for peer URLs.
+ */
+export async function tryProxy(
+  config: NodeConfig,
+  found: FoundingPeers,
+  tls: ClientTls,
+  timeoutMs: number,
+): Promise<ProxyReport | undefined> {
+  const file = new ClusterFile(join(config.dataDir, "proxy"));
+  const reportRefusal = (problem: string, advice: string): ProxyReport => ({
+    section: {
+      name: "proxy",
+      seen: "not forwarding",
+      findings: [error("proxy_without_cluster", problem, advice)],
+    },
+    peers: found.peers,
+  });
+  let known: KnownCluster;
+  try {
+    known = file.read() ?? { peerUrls: found.isIncomplete ? [] : found.peers.map(({ url }) => url) };
+  } catch (failure) {
+    return reportRefusal(
+      requireExpectedError(failure).message,
+      `check the permissions and the content of ${file.path}`,
+    );
+  }
+  if (known.peerUrls.length === 0) return undefined;
+  const lookUpSrv = createSrvLookup(config);
+  const choice = await new Peers({ tls: tls.options, timeoutMs }).survey(known, lookUpSrv);
+  if (choice.type === "refuse") return reportRefusal(choice.problem, adviseOnRefusal({ lookUpSrv }, file));
+  const { clusterId, members } = choice.cluster;
+  return {
+    section: { name: "proxy", seen: `forwards to cluster ${formatId(clusterId)}`, findings: [] },
+    peers: members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => ({ name, url }))),
+  };
+}

@@ -1,0 +1,143 @@
+/**
+ * Decides which cluster a proxy belongs to. An address does not identify a cluster, because a machine that is
+ * reinstalled may start a cluster of its own there. So a proxy remembers its cluster's ID. Pure.
+ */
+
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { Member } from "#etcd-core/members/member.ts";
+import { isMajority } from "#lib/quorum.ts";
+
+/** A cluster as one of its members describes it. */
+export interface Cluster {
+  readonly clusterId: bigint;
+  readonly members: readonly Member[];
+}
+
+/** The result of `GET /members` at a peer URL. */
+export type PeerAnswer =
+  | { readonly url: string; readonly cluster: Cluster }
+  | { readonly url: string; readonly cluster?: undefined; readonly failure: string };
+
+export interface Survey {
+  /** The ID that the proxy remembers. There is none before it has chosen, or in the file of an older proxy. */
+  readonly clusterId: bigint | undefined;
+  /** The answers of the peers that the proxy knows. */
+  readonly saved: readonly PeerAnswer[];
+  /** The answers of the peers that the SRV records list now, if the proxy uses DNS. */
+  readonly listed?: readonly PeerAnswer[];
+  /** The peer URLs with an IP address in place of the host name, because DNS and a member may use either form. */
+  readonly addresses?: ReadonlyMap<string, string>;
+}
+
+export type Choice =
+  | { readonly type: "follow"; readonly cluster: Cluster }
+  | { readonly type: "refuse"; readonly problem: string };
+
+/** Chooses the cluster to forward to, or says why there is none. */
+export function chooseCluster({ clusterId, saved, listed = [], addresses }: Survey): Choice {
+  const toAddress = (url: string): string => addresses?.get(url) ?? url;
+  const savedAddresses = new Set(saved.map(({ url }) => toAddress(url)));
+  // Records without a new peer may just be out of date, so they do not show that anybody has moved the cluster.
+  const hasMoved = listed.some(({ url }) => !savedAddresses.has(toAddress(url)));
+  const seen = describeAnswers([...saved, ...listed], toAddress);
+
+  if (clusterId === undefined) {
+    const cluster = countVotes(saved, toAddress) ?? (hasMoved ? countVotes(listed, toAddress) : undefined);
+    return cluster === undefined
+      ? { type: "refuse", problem: `this proxy cannot tell yet which cluster is its own: ${seen}` }
+      : { type: "follow", cluster };
+  }
+  const cluster =
+    findCommonView([...saved, ...listed], clusterId) ??
+    (hasMoved ? findUnanimous(listed, toAddress) : undefined);
+  return cluster === undefined
+    ? { type: "refuse", problem: `no member of this proxy's cluster ${formatId(clusterId)} answers: ${seen}` }
+    : { type: "follow", cluster };
+}
+
+/**
+ * Whether a majority of the peers has confirmed one cluster, so that the proxy need not wait for the others.
+ * @param asked The number of peer URLs, including those that have not answered yet.
+ */
+export function isConfirmed({ clusterId, saved }: Survey, asked: number): boolean {
+  const ids = listRunning(saved).map(({ cluster }) => cluster.clusterId);
+  return (clusterId === undefined ? ids : [clusterId]).some((id) =>
+    isMajority(ids.filter((each) => each === id).length, asked),
+  );
+}
+
+/** Returns the reason not to forward to the member that gave this answer, or undefined if it belongs to the cluster. */
+export function findMismatch(own: Cluster, answer: PeerAnswer): string | undefined {
+  if (!isRunning(answer) || answer.cluster.clusterId !== own.clusterId) return describeAnswer(answer);
+  // The first member of a cluster that has grown gets the same ID again if it is wiped and founds a cluster of one. A
+  // cluster that has really shrunk is accepted at the next refresh, when no other member contradicts it.
+  const isAlone = answer.cluster.members.length === 1 && own.members.length > 1;
+  return isAlone ? `${answer.url} runs without the other members` : undefined;
+}
+
+type RunningPeer = Extract<PeerAnswer, { cluster: Cluster }>;
+type ToAddress = (url: string) => string;
+
+/** A founder that is wiped and started with its old flags has the old ID, but nobody has told it a client URL. */
+function isRunning(answer: PeerAnswer): answer is RunningPeer {
+  return answer.cluster?.members.some(({ clientUrls }) => clientUrls.length > 0) === true;
+}
+
+function listRunning(answers: readonly PeerAnswer[]): readonly RunningPeer[] {
+  return answers.filter(isRunning);
+}
+
+/** Returns the member list that most peers of this cluster report. On a tie, the longer list wins. */
+function findCommonView(answers: readonly PeerAnswer[], clusterId: bigint): Cluster | undefined {
+  const views = listRunning(answers)
+    .map(({ cluster }) => cluster)
+    .filter((cluster) => cluster.clusterId === clusterId);
+  const listIds = ({ members }: Cluster): string => members.map(({ id }) => id).join();
+  const count = (view: Cluster): number => views.filter((each) => listIds(each) === listIds(view)).length;
+  return views.toSorted((a, b) => count(b) - count(a) || b.members.length - a.members.length)[0];
+}
+
+/** Returns the cluster with the most answers, unless there is a tie, or it may be a member that has started alone. */
+function countVotes(answers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
+  const [first, second] = [...Map.groupBy(listRunning(answers), ({ cluster }) => cluster.clusterId)]
+    .map(([clusterId, peers]) => ({ clusterId, votes: new Set(peers.map(({ url }) => toAddress(url))) }))
+    .toSorted((a, b) => b.votes.size - a.votes.size);
+  if (first === undefined || first.votes.size === second?.votes.size) return undefined;
+  const cluster = findCommonView(answers, first.clusterId);
+  if (cluster?.members.length !== 1) return cluster;
+  const own = new Set([...first.votes, ...listPeerUrls(cluster).map(toAddress)]);
+  return answers.every(({ url }) => own.has(toAddress(url))) ? cluster : undefined;
+}
+
+/** Returns the cluster that every listed peer reports, if its members are exactly these peers. */
+function findUnanimous(listed: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
+  const toSet = (urls: readonly string[]): string => [...new Set(urls.map(toAddress))].toSorted().join();
+  const expected = toSet(listed.map(({ url }) => url));
+  const running = listRunning(listed);
+  const first = running[0]?.cluster;
+  const isUnanimous =
+    toSet(running.map(({ url }) => url)) === expected &&
+    running.every(
+      ({ cluster }) => cluster.clusterId === first?.clusterId && toSet(listPeerUrls(cluster)) === expected,
+    );
+  return isUnanimous ? first : undefined;
+}
+
+export function listPeerUrls({ members }: Cluster): readonly string[] {
+  return members.flatMap(({ peerUrls }) => peerUrls).toSorted();
+}
+
+/** Describes each peer once. If it was asked by name and by address, an answer says more than a failure. */
+function describeAnswers(answers: readonly PeerAnswer[], toAddress: ToAddress): string {
+  const peers = new Map([...answers, ...listRunning(answers)].map((each) => [toAddress(each.url), each]));
+  return [...peers.values()].map(describeAnswer).join(", ");
+}
+
+function describeAnswer(answer: PeerAnswer): string {
+  const { url } = answer;
+  if (answer.cluster === undefined) return `the peer URL ${url} does not answer (${answer.failure})`;
+  const { clusterId, members } = answer.cluster;
+  if (!members.some(({ clientUrls }) => clientUrls.length > 0))
+    return `${url} is still waiting for its cluster`;
+  return `${url} ${members.length === 1 ? "is the only member of" : "belongs to"} cluster ${formatId(clusterId)}`;
+}

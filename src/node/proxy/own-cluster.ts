@@ -1,0 +1,242 @@
+/**
+ * Keeps track of the one cluster that a proxy belongs to: its ID, its members, and which of them can be used. Source: etcd
+ * `server/etcdmain/etcd.go` `startProxy`, which only keeps the members.
+ */
+
+import type { Logger } from "pino";
+import { formatId } from "#etcd-api/proto/member-id.ts";
+import type { NodeConfig } from "#etcd-core/config/node-config.ts";
+import type { Problem } from "#lib/errors.ts";
+import { logBug } from "#lib/log/log-bug.ts";
+import { MSG } from "#lib/log/log-messages.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
+import { adviseOnRefusal, CHECK_MEMBERS, type ClusterSource } from "../bootstrap/cluster-source.ts";
+import { type Cluster, findMismatch, listPeerUrls, type PeerAnswer } from "./choose-cluster.ts";
+import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
+import type { ClusterFile, KnownCluster } from "./cluster-file.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { Peers } from "./peers.ts";
+
+/** A proxy that cannot forward refreshes this often, however long its interval is. */
+const RETRY_MS = 1000;
+const MOVED = "the proxy has moved to another cluster";
+
+export interface OwnClusterOptions {
+  readonly known: KnownCluster;
+  readonly source: ClusterSource;
+  readonly file: ClusterFile;
+  readonly peers: Peers;
+  readonly endpoints: Endpoints;
+  /** Closes the established connections to one client URL, or to all. */
+  readonly disconnect: (reason: string, url?: DialTarget) => void;
+  readonly listeners: NodeConfig["listenClientUrls"];
+  readonly refreshIntervalMs: number;
+  readonly logger: Logger;
+}
+
+export class OwnCluster {
+  readonly endpoints: Endpoints;
+  readonly #options: OwnClusterOptions;
+  #known: KnownCluster;
+  /** The last view of the known cluster. It stays while no member answers, because they will probably return. */
+  #cluster: Cluster | undefined;
+  /** Why the last refresh found no cluster. */
+  #refusal: string | undefined;
+  /** The last answer of each peer URL. */
+  readonly #answers = new Map<string, PeerAnswer>();
+  /** When any peer last answered. */
+  #answeredAtMs = 0;
+  /** The last text of each kind of log line, so that a refresh does not repeat it. */
+  readonly #logged = new Map<string, string>();
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+
+  constructor(options: OwnClusterOptions) {
+    this.#options = options;
+    this.#known = options.known;
+    this.endpoints = options.endpoints;
+    options.peers.onAnswer = (answer, askedAtMs) => this.#recordAnswer(answer, askedAtMs);
+  }
+
+  /** Resolves after the first refresh, even if it found no cluster. */
+  async start(): Promise<void> {
+    await this.#refresh().catch((error: unknown) => logBug(this.#options.logger, "find the cluster", error));
+    this.#schedule(this.#options.refreshIntervalMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+  }
+
+  /**
+   * Asks an endpoint's member which cluster it belongs to. Call it once a connection to the endpoint is established: if
+   * another program takes over the address afterwards, that connection breaks.
+   * @throws Error with the reason if it is not this proxy's cluster, or if there is no answer.
+   */
+  async verify({ url, peerUrls }: Endpoint): Promise<void> {
+    const checks = peerUrls.map(async (peerUrl) => {
+      const mismatch = this.#findMismatch(await this.#options.peers.ask(peerUrl));
+      if (mismatch !== undefined) throw new Error(mismatch);
+    });
+    await Promise.any(checks).catch(({ errors }: AggregateError) => {
+      throw errors[0] ?? new Error(`${url.text} has no peer URL`);
+    });
+  }
+
+  /** Says why the proxy cannot forward. */
+  explain(): Problem {
+    const { source, file } = this.#options;
+    if (this.#refusal !== undefined) return { problem: this.#refusal, advice: adviseOnRefusal(source, file) };
+    const reasons = this.endpoints.all.flatMap(({ failure, mismatch }) => mismatch ?? failure ?? []);
+    const cluster = `this proxy's cluster ${formatId(this.#known.clusterId ?? 0n)}`;
+    return this.endpoints.all.length === 0
+      ? { problem: `${cluster} has no client URL to forward to`, advice: "check --advertise-client-urls" }
+      : { problem: `no member of ${cluster} can be used: ${reasons.join(", ")}`, advice: CHECK_MEMBERS };
+  }
+
+  /** Wakes every second, because a request may find at any time that no member is left. */
+  #schedule(leftMs: number): void {
+    if (this.#isClosed) return;
+    const pauseMs = Math.min(leftMs, RETRY_MS);
+    this.#timer = setTimeout(() => {
+      if (leftMs > pauseMs && this.endpoints.confirmed().length > 0) this.#schedule(leftMs - pauseMs);
+      else void this.start();
+    }, pauseMs);
+  }
+
+  async #refresh(): Promise<void> {
+    const { source, peers } = this.#options;
+    this.#followReport();
+    const choice = await peers.survey(this.#known, source.lookUpSrv);
+    if (this.#isClosed) return;
+    this.#refusal = choice.type === "refuse" ? choice.problem : undefined;
+    if (choice.type === "follow") await this.#follow(choice.cluster);
+    this.#logState();
+  }
+
+  /** A report's cluster wins even if the old one still answers, because a recovery has replaced that one. */
+  #followReport(): void {
+    const report = this.#options.source.readReport?.(this.#refusal !== undefined);
+    if (report === undefined) return;
+    this.#switchTo(report.clusterId);
+    const known = report.clusterId === this.#known.clusterId ? this.#known.peerUrls : [];
+    this.#known = { clusterId: report.clusterId, peerUrls: [...new Set([...known, ...report.peerUrls])] };
+  }
+
+  /** Closes all connections if they lead to another cluster than this one. */
+  #switchTo(clusterId: bigint): void {
+    const { disconnect, logger } = this.#options;
+    const from = this.#known.clusterId;
+    if (from === undefined || from === clusterId) return;
+    logger.warn({ from: formatId(from), to: formatId(clusterId) }, "proxy moved to another cluster");
+    this.#cluster = undefined;
+    this.#refusal = `this proxy is moving to cluster ${formatId(clusterId)}`;
+    this.endpoints.update([]);
+    disconnect(MOVED);
+  }
+
+  async #follow(cluster: Cluster): Promise<void> {
+    const { file, listeners, logger } = this.#options;
+    const { clusterId, members } = cluster;
+    const peerUrls = listPeerUrls(cluster);
+    this.#switchTo(clusterId);
+    if (this.#isNews("peers", peerUrls.join()) && peerUrls.join() !== this.#known.peerUrls.join())
+      logger.info({ from: this.#known.peerUrls, to: peerUrls }, "proxy updated peer URLs");
+    this.#known = { ...this.#known, clusterId, peerUrls };
+    this.#cluster = cluster;
+    this.#refusal = undefined;
+    // A learner rejects almost every request.
+    const voters = members.filter(({ isLearner }) => !isLearner);
+    this.endpoints.update(
+      voters.map((each) => ({
+        ...each,
+        clientUrls: each.clientUrls.filter((url) => !isOwnUrl(url, listeners)),
+      })),
+    );
+    for (const url of this.#answers.keys()) if (!peerUrls.includes(url)) this.#answers.delete(url);
+    this.#reviewEndpoints();
+    this.#warnOfLocalUrls(cluster);
+    await file.write(this.#known).catch((error: unknown) => {
+      if (this.#isNews("file", String(error))) logger.warn({ error }, "proxy failed to write cluster file");
+    });
+  }
+
+  #recordAnswer(answer: PeerAnswer, askedAtMs: number): void {
+    if (this.#isClosed) return;
+    const { disconnect, logger } = this.#options;
+    const before = this.#answers.get(answer.url);
+    const isMember = this.#cluster === undefined || this.#known.peerUrls.includes(answer.url);
+    this.#answers.set(answer.url, answer);
+    this.#reviewEndpoints();
+    if (answer.cluster !== undefined) {
+      this.#answeredAtMs = performance.now();
+      return;
+    }
+    if (isMember && (before === undefined || before.cluster !== undefined))
+      logger.warn(
+        { address: `${answer.url}/members`, error: answer.failure },
+        "failed to get cluster response",
+      );
+    // The clients of a silent member would wait forever, so send them to another one. If all peer ports have closed at
+    // once, nobody has answered in the meantime, and the established connections are the only ones that work.
+    if (this.#answeredAtMs < askedAtMs || this.endpoints.confirmed().length === 0) return;
+    for (const { url, peerUrls, mismatch } of this.endpoints.all)
+      if (mismatch !== undefined && peerUrls.includes(answer.url)) disconnect(mismatch, url);
+  }
+
+  #reviewEndpoints(): void {
+    for (const endpoint of this.endpoints.all) {
+      const answers = endpoint.peerUrls.flatMap((url) => this.#answers.get(url) ?? []);
+      const mismatches = answers.map((answer) => this.#findMismatch(answer));
+      const mismatch = mismatches.includes(undefined) ? undefined : mismatches[0];
+      if (mismatch !== undefined && mismatch !== endpoint.mismatch && answers[0]?.cluster !== undefined)
+        this.#options.logger.warn(
+          {
+            endpoint: endpoint.url.text,
+            reason: mismatch,
+            "cluster-id": formatId(this.#known.clusterId ?? 0n),
+          },
+          "not forwarding to a member that is not part of this proxy's cluster",
+        );
+      endpoint.mismatch = mismatch;
+    }
+  }
+
+  #findMismatch(answer: PeerAnswer): string | undefined {
+    if (this.#cluster === undefined) return MOVED;
+    return findMismatch(this.#cluster, answer);
+  }
+
+  #logState(): void {
+    const { logger } = this.#options;
+    const endpoints = this.endpoints.confirmed().map(({ url }) => url.text);
+    if (endpoints.length > 0) {
+      if (this.#isNews("state", "forwarding")) logger.info({ endpoints }, MSG.endpointsFound);
+      return;
+    }
+    const { problem, advice } = this.explain();
+    if (this.#isNews("state", problem)) logger.warn({ error: problem, hint: advice }, MSG.proxyRefuses);
+  }
+
+  #warnOfLocalUrls({ members }: Cluster): void {
+    const { listeners, logger } = this.#options;
+    const lacking = members
+      .filter((member) => lacksClientUrl(member, listeners))
+      .map(({ name, clientUrls }) => `${name}=${clientUrls.join()}`);
+    if (this.#isNews("local URLs", lacking.join()) && lacking.length > 0)
+      logger.warn(
+        {
+          members: lacking,
+          hint: "restart each of them with its own address in --advertise-client-urls and --listen-client-urls",
+        },
+        "members advertise client URLs that lead to this proxy's own machine",
+      );
+  }
+
+  #isNews(kind: string, text: string): boolean {
+    const isNews = this.#logged.get(kind) !== text;
+    this.#logged.set(kind, text);
+    return isNews;
+  }
+}

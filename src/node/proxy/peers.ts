@@ -1,0 +1,129 @@
+/** Asks peer URLs which cluster they belong to, for a proxy and for doctor. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { toProblem } from "#lib/errors.ts";
+import { parseUrl } from "#lib/flags/go-url.ts";
+import { joinHostPort } from "#lib/host-port.ts";
+import { resolveWithNameServers, resolveWithSystem } from "#lib/resolver.ts";
+import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
+import { getMembers } from "../peer/cluster-http.ts";
+import { type Choice, chooseCluster, isConfirmed, listPeerUrls, type PeerAnswer } from "./choose-cluster.ts";
+import type { KnownCluster } from "./cluster-file.ts";
+
+/** A name server that does not answer must not keep the proxy from asking its saved peers again. */
+const LOOKUP_MS = 3000;
+
+export class Peers {
+  /** Called with every answer, including those that arrive after a survey has ended, and the time of its request. */
+  onAnswer: (answer: PeerAnswer, askedAtMs: number) => void = () => undefined;
+  readonly #options: MemberRequestOptions;
+  /** For each URL, the request in flight, and the one that starts after it. */
+  readonly #running = new Map<string, Promise<PeerAnswer>>();
+  readonly #queued = new Map<string, Promise<PeerAnswer>>();
+
+  /** @param options They must have no pool, because an old connection may lead to a machine that a name has left. */
+  constructor(options: MemberRequestOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Resolves with the answer to a request that begins after this call, because an earlier one may have reached the
+   * previous program at that address. Callers share requests, so each peer gets only one at a time.
+   */
+  ask(url: string): Promise<PeerAnswer> {
+    const queued = this.#queued.get(url);
+    if (queued !== undefined) return queued;
+    const running = this.#running.get(url);
+    const start = (): Promise<PeerAnswer> => {
+      const answer = this.#request(url).finally(() => this.#running.delete(url));
+      this.#queued.delete(url);
+      this.#running.set(url, answer);
+      return answer;
+    };
+    if (running === undefined) return start();
+    const next = running.then(start, start);
+    this.#queued.set(url, next);
+    return next;
+  }
+
+  /**
+   * Asks all known peers at once and chooses a cluster. It turns to DNS only if that fails.
+   * @param lookUpSrv Returns the peer URLs in the SRV records.
+   */
+  async survey(known: KnownCluster, lookUpSrv?: () => Promise<readonly string[]>): Promise<Choice> {
+    const { clusterId } = known;
+    const saved = await this.#askUntilConfirmed(known);
+    const choice = chooseCluster({ clusterId, saved });
+    if (choice.type === "follow" && clusterId !== undefined) return choice;
+
+    const addresses = new Map<string, string>();
+    await addAddresses(addresses, saved);
+    const resolved = chooseCluster({ clusterId, saved, addresses });
+    if (resolved.type === "follow" || lookUpSrv === undefined) return resolved;
+
+    let urls: readonly string[];
+    try {
+      urls = await limitLookup(lookUpSrv());
+    } catch (error) {
+      return { ...resolved, problem: `${resolved.problem}, and DNS failed (${toProblem(error).problem})` };
+    }
+    const listed = await Promise.all(
+      urls.map(async (url) => saved.find((each) => each.url === url) ?? this.ask(url)),
+    );
+    await addAddresses(addresses, listed);
+    return chooseCluster({ clusterId, saved, listed, addresses });
+  }
+
+  /** Stops waiting as soon as a majority agrees, so that a silent member does not delay the proxy. */
+  async #askUntilConfirmed({ clusterId, peerUrls }: KnownCluster): Promise<readonly PeerAnswer[]> {
+    const urls = [...new Set(peerUrls)];
+    const saved: PeerAnswer[] = [];
+    const confirmed = Promise.withResolvers<void>();
+    const all = urls.map(async (url) => {
+      saved.push(await this.ask(url));
+      if (isConfirmed({ clusterId, saved }, urls.length)) confirmed.resolve();
+    });
+    await Promise.race([Promise.all(all), confirmed.promise]);
+    return urls.map((url) => saved.find((each) => each.url === url) ?? { url, failure: "no answer yet" });
+  }
+
+  async #request(url: string): Promise<PeerAnswer> {
+    const askedAtMs = performance.now();
+    let answer: PeerAnswer;
+    try {
+      answer = { url, cluster: await getMembers(url, this.#options) };
+    } catch (error) {
+      answer = {
+        url,
+        failure: error instanceof PeerUnreachableError ? error.reason : toProblem(error).problem,
+      };
+    }
+    this.onAnswer(answer, askedAtMs);
+    return answer;
+  }
+}
+
+/** Resolves the URLs that were asked, and those in the answers. A URL that does not resolve stands for itself. */
+async function addAddresses(addresses: Map<string, string>, answers: readonly PeerAnswer[]): Promise<void> {
+  const urls = answers.flatMap(({ url, cluster }) => [url, ...(cluster ? listPeerUrls(cluster) : [])]);
+  const lookups = [...new Set(urls)]
+    .filter((url) => !addresses.has(url))
+    .map(async (url) => addresses.set(url, await limitLookup(resolveUrl(url)).catch(() => url)));
+  await Promise.all(lookups);
+}
+
+/** It avoids the cache of `systemResolver`, which keeps the address of a name that has been deleted. */
+async function resolveUrl(url: string): Promise<string> {
+  const { scheme, host, port } = parseUrl(url);
+  const served = await resolveWithNameServers(host);
+  const found = served.length > 0 ? served : await resolveWithSystem(host);
+  const [address = host] = found.toSorted();
+  return `${scheme}://${joinHostPort(address, port)}`;
+}
+
+function limitLookup<T>(lookup: Promise<T>): Promise<T> {
+  const timeout = sleep(LOOKUP_MS, undefined, { ref: false }).then(() => {
+    throw new Error(`no answer within ${LOOKUP_MS / 1000} s`);
+  });
+  return Promise.race([lookup, timeout]);
+}

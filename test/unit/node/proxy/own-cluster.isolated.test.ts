@@ -1,0 +1,219 @@
+/** How a proxy keeps track of its cluster over time. The peers are fake, and so is the clock. */
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { must } from "#lib/assert.ts";
+import { createLogger } from "#lib/log/logger.ts";
+import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
+import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
+import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
+import { Endpoints } from "#node/proxy/endpoints.ts";
+import { OwnCluster } from "#node/proxy/own-cluster.ts";
+import { Peers } from "#node/proxy/peers.ts";
+
+vi.mock("#node/peer/cluster-http.ts", () => ({ getMembers: vi.fn<typeof getMembers>() }));
+
+const toPeerUrl = (host: number): string => `http://10.0.0.${host}:2380`;
+const toClientUrl = (host: number): string => `http://10.0.0.${host}:2379`;
+
+/** What each peer URL answers. One that is missing refuses the connection. */
+const network = new Map<string, () => Promise<RemoteCluster>>();
+
+function run(clusterId: bigint, hosts: readonly number[], learner?: number): void {
+  const members = hosts.map((host) => ({
+    id: BigInt(host),
+    name: `m${host}`,
+    peerUrls: [toPeerUrl(host)],
+    clientUrls: [toClientUrl(host)],
+    isLearner: host === learner,
+  }));
+  for (const host of hosts) network.set(toPeerUrl(host), () => Promise.resolve({ clusterId, members }));
+}
+
+function freeze(host: number): void {
+  network.set(
+    toPeerUrl(host),
+    () => new Promise((_resolve, reject) => setTimeout(reject, 3000, new Error("timeout"))),
+  );
+}
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  network.clear();
+  vi.mocked(getMembers).mockReset();
+  vi.mocked(getMembers).mockImplementation(
+    (url) => network.get(url)?.() ?? Promise.reject(new Error("refused")),
+  );
+});
+afterEach(() => {
+  vi.useRealTimers();
+});
+
+async function open(source: Partial<ClusterSource> = {}, refreshIntervalMs = 5000) {
+  const lines: string[] = [];
+  const logger = createLogger("info", (line) => lines.push(line));
+  const file = new ClusterFile("/data/proxy");
+  const saved: KnownCluster[] = [];
+  vi.spyOn(file, "write").mockImplementation((known) => Promise.resolve(void saved.push(known)));
+  vi.spyOn(file, "exists", "get").mockImplementation(() => saved.length > 0);
+  const disconnected: string[] = [];
+  const cluster = new OwnCluster({
+    known: { peerUrls: [1, 2, 3].map(toPeerUrl) },
+    source: { findPeers: () => Promise.resolve([]), ...source },
+    file,
+    peers: new Peers({ timeoutMs: 3000 }),
+    endpoints: new Endpoints({ failureWaitMs: 5000, logger, random: () => 0.999 }),
+    disconnect: (_reason, url) => disconnected.push(url?.text ?? "all"),
+    listeners: [],
+    refreshIntervalMs,
+    logger,
+  });
+  onTestFinished(() => cluster.close());
+  await cluster.start();
+  const find = (host: number) => cluster.endpoints.all.find(({ url }) => url.text === toClientUrl(host));
+  return {
+    cluster,
+    saved,
+    disconnected,
+    countLines: (text: string) => lines.filter((line) => line.includes(text)).length,
+    listConfirmed: () => cluster.endpoints.confirmed().map(({ url }) => Number(url.host.split(".")[3])),
+    verify: (host: number) => cluster.verify(must(find(host), () => `${host} is no endpoint`)),
+  };
+}
+
+test("a proxy rejects a stray member at once, and uses it again when it has rejoined", async () => {
+  run(7n, [1, 2, 3]);
+  const { verify, listConfirmed, saved, countLines } = await open();
+  await verify(1);
+  run(9n, [1]);
+  await expect(verify(1)).rejects.toThrow("http://10.0.0.1:2380 is the only member of cluster 9");
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(listConfirmed()).toEqual([2, 3]);
+  expect(saved.at(-1)).toEqual({ clusterId: 7n, peerUrls: [1, 2, 3].map(toPeerUrl) });
+  expect(countLines("not part of this proxy's cluster")).toBe(1);
+  run(7n, [1, 2, 3]);
+  await verify(1);
+  expect(listConfirmed()).toEqual([1, 2, 3]);
+});
+
+test("checks share a request, but never one that began before them", async () => {
+  run(7n, [1, 2, 3]);
+  const { verify } = await open();
+  await vi.advanceTimersByTimeAsync(0);
+  const real = must(network.get(toPeerUrl(1)), () => "no member");
+  network.set(toPeerUrl(1), () => new Promise((resolve) => setTimeout(() => resolve(real()), 100)));
+  vi.mocked(getMembers).mockClear();
+  const early = verify(1);
+  run(9n, [1]);
+  const results = Promise.allSettled([early, verify(1), verify(1), verify(1)]);
+  await vi.advanceTimersByTimeAsync(100);
+  expect((await results).map(({ status }) => status)).toEqual([
+    "fulfilled",
+    "rejected",
+    "rejected",
+    "rejected",
+  ]);
+  expect(getMembers).toHaveBeenCalledTimes(2);
+});
+
+test("a silent member delays neither the start nor the checks of the others, and loses its connections", async () => {
+  run(7n, [1, 2, 3]);
+  freeze(1);
+  const { verify, listConfirmed, disconnected } = await open();
+  await verify(2);
+  expect(disconnected).toEqual([]);
+  await vi.advanceTimersByTimeAsync(3000);
+  expect([listConfirmed(), disconnected]).toEqual([[2, 3], [toClientUrl(1)]]);
+});
+
+test("established connections stay if no other member could take their clients", async () => {
+  run(7n, [1, 2, 3]);
+  const { disconnected } = await open();
+  network.clear();
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(disconnected).toEqual([]);
+});
+
+test("a proxy follows the replacement of all members, and leaves out a learner", async () => {
+  run(7n, [1, 2, 3]);
+  const { listConfirmed, saved } = await open();
+  run(7n, [1, 2, 3, 4], 4);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(listConfirmed()).toEqual([1, 2, 3]);
+  network.clear();
+  run(7n, [4, 5, 6]);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(listConfirmed()).toEqual([4, 5, 6]);
+  expect(saved.at(-1)?.peerUrls).toEqual([4, 5, 6].map(toPeerUrl));
+});
+
+test("a proxy without its cluster says why once, keeps its members, and asks every second", async () => {
+  run(7n, [1, 2, 3]);
+  const { cluster, listConfirmed, countLines } = await open({}, 30_000);
+  network.clear();
+  run(9n, [1]);
+  await vi.advanceTimersByTimeAsync(40_000);
+  expect(listConfirmed()).toEqual([]);
+  expect(cluster.endpoints.available()).toHaveLength(3);
+  expect(cluster.explain()).toEqual({
+    problem: expect.stringMatching(/cluster 7 answers: .*only member of cluster 9/),
+    advice: expect.stringContaining("delete /data/proxy/cluster and run `quorate node --proxy=on"),
+  });
+  expect(countLines("proxy is not forwarding requests")).toBe(1);
+  run(7n, [1, 2, 3]);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect([listConfirmed(), countLines("endpoints found")]).toEqual([[1, 2, 3], 2]);
+});
+
+test("a proxy asks DNS only when it has lost its cluster, and closes all connections when it moves", async () => {
+  run(7n, [1, 2, 3]);
+  const lookUpSrv = vi.fn<() => Promise<string[]>>().mockRejectedValueOnce(new Error("no such host"));
+  lookUpSrv.mockResolvedValue([4, 5].map(toPeerUrl));
+  const { cluster, listConfirmed, saved, disconnected } = await open({ lookUpSrv });
+  run(9n, [4, 5]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(lookUpSrv).not.toHaveBeenCalled();
+  for (const host of [1, 2, 3]) network.delete(toPeerUrl(host));
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(cluster.explain().problem).toContain("DNS failed (no such host)");
+  await vi.advanceTimersByTimeAsync(1000);
+  expect([listConfirmed(), saved.at(-1)?.clusterId, disconnected.at(-1)]).toEqual([[4, 5], 9n, "all"]);
+});
+
+test("a proxy leaves a cluster that still answers as soon as a report names another", async () => {
+  run(7n, [1, 2, 3]);
+  let report = { clusterId: 7n, peerUrls: [toPeerUrl(1)] };
+  const { cluster, listConfirmed, disconnected } = await open({ readReport: () => report });
+  const [old] = cluster.endpoints.all;
+  report = { clusterId: 9n, peerUrls: [toPeerUrl(4)] };
+  await vi.advanceTimersByTimeAsync(5000);
+  expect([cluster.endpoints.all, disconnected]).toEqual([[], ["all"]]);
+  await expect(cluster.verify(must(old, () => "no endpoint"))).rejects.toThrow("moved to another cluster");
+  run(9n, [4, 5]);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(listConfirmed()).toEqual([4, 5]);
+});
+
+test("a report outweighs the votes at a proxy's first start", async () => {
+  run(9n, [1, 2]);
+  run(7n, [3]);
+  const { listConfirmed } = await open({ readReport: () => ({ clusterId: 7n, peerUrls: [toPeerUrl(3)] }) });
+  expect(listConfirmed()).toEqual([3]);
+});
+
+test("a proxy's refresh interval may exceed the range of a timer", async () => {
+  run(7n, [1, 2, 3]);
+  await open({}, 2 ** 32);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(getMembers).toHaveBeenCalledTimes(3);
+});
+
+test("a proxy that is closed leaves no timer, even during a refresh", async () => {
+  run(7n, [1, 2, 3]);
+  const idle = await open();
+  idle.cluster.close();
+  const busy = await open();
+  for (const host of [1, 2, 3]) freeze(host);
+  await vi.advanceTimersByTimeAsync(5000);
+  busy.cluster.close();
+  await vi.advanceTimersByTimeAsync(3000);
+  expect(vi.getTimerCount()).toBe(0);
+});
