@@ -280,6 +280,7 @@ type SharedCode =
   | "peer_unreachable"
   | "port_taken"
   | "revoked"
+  | "srv_cluster_running"
   | "srv_lookup"
   | "unreachable"
   | "usage";

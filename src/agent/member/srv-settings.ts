@@ -6,8 +6,11 @@ import { RefusedError } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { resolveWithSystem, systemResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
+import { checkNotFounded } from "#node/bootstrap/bootstrap.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls } from "#node/bootstrap/cluster-checks.ts";
 import { findSrvMembers } from "#node/bootstrap/srv-members.ts";
+import { getMembers } from "#node/peer/cluster-http.ts";
+import { openClusterAccess, readEtcdctlCredentials } from "./cluster-access.ts";
 
 /** Looks up the SRV records, and returns etcd's settings for its first start, by flag name. @throws RefusedError */
 export async function resolveSrvSettings(
@@ -31,6 +34,14 @@ export async function resolveSrvSettings(
         },
       );
     });
+  }
+  // The member only gets a static list, so it cannot tell that the list comes from DNS.
+  if (config.initialClusterState === "new") {
+    const tls = openClusterAccess(config, readEtcdctlCredentials({})).peerTls.options;
+    await checkNotFounded(cluster, config, {
+      fetchMembers: (url, timeoutMs) => getMembers(url, { tls, timeoutMs, signal }),
+    });
+    signal.throwIfAborted();
   }
   return {
     "initial-cluster": cluster.text,

@@ -82,7 +82,7 @@ export async function bootstrap(config: NodeConfig, tools: BootstrapTools): Prom
   const given = isGiven ? await resolveInitialCluster(config, "member", addresses, tools) : own;
   await checkAdvertised(given, config.name, config.advertisePeerUrls, addresses);
   checkUnique(given);
-  await checkNotFounded(given, config.name, tools);
+  await checkNotFounded(given, config, tools.client);
   return isGiven ? foundNewCluster(given, config.name) : bootstrapByDiscovery(config, tools);
 }
 
@@ -207,26 +207,57 @@ function foundNewCluster(cluster: InitialCluster, name: string): Bootstrap {
 /**
  * Throws if a peer reports that this member has run before. The member has then lost its data, and starting without its
  * votes and entries would break Raft's guarantees.
+ *
+ * Unlike etcd, it also throws if the SRV records lead to another cluster that has served clients. The records of a
+ * running cluster can grow, and its new machines would otherwise found a second cluster under the same domain. A silent
+ * peer proves nothing, because founders start in any order.
+ * @throws RefusedError already_bootstrapped, srv_cluster_running
  */
-async function checkNotFounded(
+export async function checkNotFounded(
   cluster: InitialCluster,
-  name: string,
-  { client }: BootstrapTools,
+  { name, discoverySrv }: NodeConfig,
+  client: Pick<ClusterClient, "fetchMembers">,
 ): Promise<void> {
-  const self = computeMemberId(getOwnPeerUrls(cluster, name), cluster.token);
-  const others = [...cluster.members].filter(([each]) => each !== name).flatMap(([, urls]) => urls);
-  for (const url of others.toSorted()) {
-    const remote = await client.fetchMembers(url, FOUNDED_TIMEOUT_MS).catch(() => undefined);
-    if (remote === undefined) continue;
-    const known = remote.members.find(({ id }) => id === self);
-    if (known === undefined || known.clientUrls.length === 0) return;
-    throw new RefusedError("already_bootstrapped", `member ${formatId(self)} has already been bootstrapped`, {
+  const ownUrls = getOwnPeerUrls(cluster, name);
+  const self = computeMemberId(ownUrls, cluster.token);
+  const others = listPeerUrls(cluster).filter((url) => !ownUrls.includes(url));
+  const asked = others.map(async (url) => ({ url, ...(await client.fetchMembers(url, FOUNDED_TIMEOUT_MS)) }));
+  const answers = (await Promise.allSettled(asked)).flatMap((each) =>
+    each.status === "fulfilled" ? each.value : [],
+  );
+  // A member that was added later has a random ID, so only its peer URL identifies it.
+  const isSelf = ({ id, peerUrls }: Member): boolean =>
+    id === self || (discoverySrv !== "" && peerUrls.some((url) => ownUrls.includes(url)));
+  const hasStarted = ({ clientUrls }: Member): boolean => clientUrls.length > 0;
+  for (const { url, members } of answers) {
+    const known = members.filter(hasStarted).find(isSelf);
+    if (known === undefined) continue;
+    const id = formatId(known.id);
+    throw new RefusedError("already_bootstrapped", `member ${id} has already been bootstrapped`, {
       advice:
         `${url} knows it as ${JSON.stringify(known.name)}. Check --data-dir. If the data is lost, run ` +
-        `\`etcdctl member remove ${formatId(self)}\`, \`etcdctl member add\`, and start with ` +
+        `\`etcdctl member remove ${id}\`, \`etcdctl member add\`, and start with ` +
         "--initial-cluster-state=existing",
     });
   }
+  if (discoverySrv === "") return;
+  const ownClusterId = foundCluster(cluster.members, cluster.token).id;
+  const running = answers.find(
+    ({ clusterId, members }) => clusterId !== ownClusterId && members.some(hasStarted),
+  );
+  if (running === undefined) return;
+  const add = running.members.some(isSelf)
+    ? ""
+    : `run \`etcdctl member add ${name} --peer-urls=${ownUrls.join(",")}\`, `;
+  throw new RefusedError(
+    "srv_cluster_running",
+    `this member would found a second cluster under ${discoverySrv}, because ${running.url} already belongs to cluster ${formatId(running.clusterId)}`,
+    {
+      advice:
+        `to join that cluster, list only its members and this one in the SRV records, ${add}and start with ` +
+        "--initial-cluster-state=existing; if that cluster is a leftover, stop it",
+    },
+  );
 }
 
 function listPeerUrls({ members }: InitialCluster): readonly string[] {

@@ -19,6 +19,7 @@ import {
   waitUntilHealthy,
   waitUntilReady,
 } from "#test/support/lab/etcd.ts";
+import { eventually } from "#test/support/lab/eventually.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -32,9 +33,8 @@ async function createDnsToken(lab: Lab, scheme: "http" | "https", size: number, 
   const ports = await Promise.all(Array.from({ length: size }, () => getFreePort()));
   const listed = ports.map((port, at) => `member=m${at}=${scheme}://127.0.0.1:${port}`);
   if (srvName !== undefined) listed.push(`srv-name=${srvName}`);
-  const domain = await service.fetchDomain(
-    await service.newToken(`size=${size}&domain=a.test&${listed.join("&")}`),
-  );
+  const url = await service.newToken(`size=${size}&domain=a.test&${listed.join("&")}`);
+  const domain = await service.fetchDomain(url);
   const nameServer = `--name-server=${service.dns}`;
   /**
    * Starts a member.
@@ -50,7 +50,10 @@ async function createDnsToken(lab: Lab, scheme: "http" | "https", size: number, 
     flags.push(`--initial-advertise-peer-urls=${peerUrl(at === 0 ? "m0.a.test" : "127.0.0.1")}`);
     return startMember(lab, { ...kind, etcd: QUORATE, command }, { name: `m${at}`, peerPort, flags });
   };
-  return { service, start };
+  /** Changes the records, so that they list only the first members. */
+  const publish = (count: number): Promise<string> =>
+    lab.ok("curl", ["-fsS", "-X", "PUT", `${url}/members`, "-d", listed.slice(0, count).join("&")]);
+  return { service, start, publish };
 }
 
 async function peerTls(lab: Lab, ...names: readonly string[]): Promise<readonly string[]> {
@@ -111,6 +114,41 @@ test.for(["a node", "etcd under quorate join"])(
     expect(await (await fetch(`${member.clientUrl}/v2/members`)).json()).toMatchObject({
       members: [{ name: "m0", peerURLs: [member.peerUrl] }],
     });
+  },
+);
+
+test.concurrent.for(selectRows(["etcd"], ["a node"]))(
+  "new names in the records of a running cluster of %s found no second cluster, and can join it",
+  async (founder, context) => {
+    const [lab, [[etcd], node]] = openLab(context, ALL);
+    const { start, publish } = await createDnsToken(lab, "https", 3);
+    const tls = await peerTls(lab, "IP:127.0.0.1");
+    // One request may only remove one member.
+    await publish(2);
+    await publish(1);
+    const first = await start(founder === "etcd" ? etcd : node, 0, tls);
+    await waitUntilReady([first]);
+    const ctl = (...args: string[]) => etcdctl(lab, etcd, [first.clientUrl], "3", ...args);
+    await ctl("put", "greeting", "hello");
+
+    await publish(3);
+    const advice = /would found a second cluster.*`etcdctl (member add [^`]+)`/s;
+    const rejected = await Promise.all(
+      [node, etcd].map(async (kind, at) => {
+        const { program } = await start(kind, at + 1, tls);
+        const [, add = ""] = await program.waitForOutput(advice);
+        expect(await program.waitForExit()).toMatchObject({ code: 1 });
+        return { kind, add };
+      }),
+    );
+    for (const [at, { kind, add }] of rejected.entries()) {
+      await publish(at + 2);
+      // etcd adds no voter until the members have been connected for five seconds.
+      await eventually("the member is added", () => ctl(...add.split(" ")));
+      const joined = await start(kind, at + 1, [...tls, "--initial-cluster-state=existing"]);
+      await waitUntilReady([joined]);
+      expect(await etcdctl(lab, etcd, [joined.clientUrl], "3", "get", "greeting")).toBe("greeting\nhello");
+    }
   },
 );
 

@@ -40,6 +40,8 @@ export const NO_QUOTA: SuppliedSettings = { "quota-backend-bytes": -1 };
  */
 const AGENT_READ_SETTINGS =
   /^(?:name|(?:data|wal)-dir|initial-cluster|force-new-cluster|proxy|cors|quota-backend-bytes|auto-compaction-.*|cipher-suites|tls-m..-version|self-signed-cert-validity|auto-tls|(?:cert|key|trusted-ca)-file|.*-urls|(?:discovery|(?:experimental-)?peer-|client-|proxy-).*)$/;
+/** With a join URL, the agent chooses these itself. Otherwise it needs them to see which cluster the member would found. */
+const FOUNDING_SETTINGS = /^initial-cluster-(?:state|token)$/;
 const SPACE_SETTINGS = /^(?:quota-backend-bytes|auto-compaction-.*)$/;
 const DISCOVERY = /^discovery/;
 const DISCOVERY_KINDS = ["discovery", "discovery-srv", "discovery-token"];
@@ -139,7 +141,10 @@ export class EtcdCommand {
       file: this.#editFile(keeps, settings),
     };
     const reads = (name: string): boolean =>
-      keeps(name) && (AGENT_READ_SETTINGS.test(name) || Object.hasOwn(OWN_FLAGS, name));
+      keeps(name) &&
+      (AGENT_READ_SETTINGS.test(name) ||
+        Object.hasOwn(OWN_FLAGS, name) ||
+        (!hasJoinUrl && FOUNDING_SETTINGS.test(name)));
     const parsed = catchRejection(() => this.#parse(reads, settings));
     if (parsed instanceof RefusedError && !hasJoinUrl) throw parsed;
     this.spaceError = parsed instanceof RefusedError ? parsed : undefined;

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
@@ -117,6 +117,55 @@ test("members that bootstrap through DNS SRV derive the same cluster ID", async 
   expect(a).toMatchObject({ type: "member", isNew: true });
   expect(a.type === "member" && a.clusterId).toBe(b.type === "member" && b.clusterId);
   expect(a.type === "member" && a.memberId).toBe(computeMemberId(["http://a.d.test:2380"], "etcd-cluster"));
+});
+
+describe("a founder that finds its peers in DNS", () => {
+  const C = "http://c:2380";
+  const names = fakeResolver(
+    { "_etcd-server._tcp.d.test": ["a.:2380", "b.:2380", "c.:2380"] },
+    { a: ["192.0.2.1"], b: ["192.0.2.2"], c: ["192.0.2.3"] },
+  );
+  const start = (client: ClusterClient) =>
+    bootstrap(
+      config("--name=a", "--discovery-srv=d.test", `--initial-advertise-peer-urls=${A}`),
+      tools(client, names),
+    );
+  const clusterId = computeClusterId([A, B, C].map((url) => computeMemberId([url], "etcd-cluster")));
+  const started = member(9n, [C], "c", ["http://c:2379"]);
+
+  test.each([
+    [
+      "does not list it",
+      [],
+      /second cluster under d.test, because http:\/\/c:2380 .* `etcdctl member add a /,
+    ],
+    ["has added it", [member(7n, [A])], /second cluster .* in the SRV records, and start with/],
+    [
+      "has seen it start",
+      [member(7n, [A], "a", ["http://a:2379"])],
+      /member 7 has already been bootstrapped/,
+    ],
+  ])("stops if a later peer is in another cluster that %s", async (_what, own, message) => {
+    const founder = { clusterId, members: [member(8n, [B], "b")] };
+    const running = { clusterId: 1n, members: [started, ...own] };
+    await expect(start(fakeClusterClient({ [B]: founder, [C]: running }))).rejects.toThrow(message);
+  });
+
+  test.each([
+    ["the other founders already serve", { clusterId, members: [started] }],
+    ["a peer's cluster has never formed", { clusterId: 1n, members: [member(9n, [C], "c")] }],
+  ])("starts if %s", async (_what, known) => {
+    expect(await start(fakeClusterClient({ [C]: known }))).toMatchObject({ isNew: true, clusterId });
+  });
+
+  test("asks all peers at once, and starts if they are silent", async () => {
+    const timeout = Promise.withResolvers<never>();
+    const fetchMembers = vi.fn(() => timeout.promise);
+    const starting = start({ ...NOBODY, fetchMembers });
+    await expect.poll(() => fetchMembers.mock.calls.length, { interval: 1 }).toBe(2);
+    timeout.reject(new Error("timeout"));
+    expect(await starting).toMatchObject({ isNew: true, clusterId });
+  });
 });
 
 describe("bootstrap with a discovery URL", () => {

@@ -272,3 +272,9 @@ test.for([
 ])("with an open token, join rejects %s instead of ignoring it", (flag) => {
   expect(() => readJoin(command("etcd"), flag)).toThrow(`${flag.split("=")[0]} needs a join URL`);
 });
+
+test("with SRV records, the agent knows which cluster the member would found or join", () => {
+  const argv = ["etcd", "--discovery-srv=example.com", "--initial-cluster-state=existing"];
+  const { config } = new EtcdCommand({ argv, environment: { ETCD_INITIAL_CLUSTER_TOKEN: "blue" } }, {});
+  expect(config).toMatchObject({ initialClusterState: "existing", initialClusterToken: "blue" });
+});
