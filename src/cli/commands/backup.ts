@@ -100,11 +100,13 @@ backups they have. To ask the machines although the variable is set, add --machi
       ? await queryMachines(values, "list")
       : await readDestination(readAccess(values));
     printTable(backups, true);
-    for (const { time, reach } of backups)
+    for (const { time, reach } of backups) {
+      if (reach?.rollback !== undefined) printNote(`warning: ${toPrintable(reach.rollback)}`);
       if (reach?.problem !== undefined)
         printNote(
           `warning: the pieces of the backup of ${formatTime(time)} end early, because ${toPrintable(reach.problem)}; \`quorate backup now\` begins a new chain of pieces`,
         );
+    }
     const range = findContinuousRange(backups);
     if (range !== undefined) {
       const hasEarlier = backups.some(({ time }) => time < range.from);

@@ -239,10 +239,12 @@ function omitAbandoned(
   // The revisions of the backups in one destination never fall, so one below the chain's own has had a wrong clock.
   const later = backups.filter(({ revision }) => revision >= chain.backup.revision);
   const next = findRollback(chain.backup, chain.reach, later);
-  if (next === undefined || target === undefined) return chain;
+  if (next === undefined) return chain;
+  const rollback = `${explainRollback(chain.reach, next)}; to get the abandoned writes, restore to a time before ${formatTime(next.time)}`;
+  // A list still shows how far the chain goes, because an earlier time can restore it.
+  if (target === undefined) return { ...chain, reach: { ...chain.reach, rollback } };
   // A revision can be in both histories, so only a time selects the abandoned one.
   if (target.time !== "latest" && target.time < next.time) return chain;
-  const rollback = `${explainRollback(chain.reach, next)}; to get the abandoned writes, restore to a time before ${formatTime(next.time)}`;
   return { ...chain, pieces: [], reach: { ...startReach(chain.backup), rollback } };
 }
 

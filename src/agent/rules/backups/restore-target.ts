@@ -278,12 +278,15 @@ export function explainMissedRevision(
 
 /**
  * Returns the newest span of time in which every revision is in some backup's pieces, or undefined if there is none.
- * Times are in milliseconds since 1970.
+ * It never reaches back beyond a rollback. Times are in milliseconds since 1970.
  */
 export function findContinuousRange(
   listed: readonly ListedBackup[],
 ): { from: number; to: number } | undefined {
-  const regular = listed.filter(({ isOfStoppedMember }) => !isOfStoppedMember);
+  const abandoned = listed.filter(({ reach }) => reach?.rollback !== undefined);
+  const isBeforeRollback = ({ clusterId, time }: ListedBackup): boolean =>
+    abandoned.some((each) => each.clusterId === clusterId && each.time >= time);
+  const regular = listed.filter((backup) => !backup.isOfStoppedMember && !isBeforeRollback(backup));
   const last = findBackup(regular, { time: "latest" });
   if (last === undefined) return undefined;
   let first = last;

@@ -40,6 +40,11 @@ test.for(selectPrograms("etcd 3.5", "etcd 3.7", "quorate node"))(
     await host.restart({ env: fleet.backupEnv });
     await expect.poll(async () => (await fleet.operate("backup now")).code).toBe(0);
     expectExit(await fetch(), 0, new RegExp(`a disk was rolled back.*with revision ${newest} `, "s"));
+    for (const listing of [fleet.operate("backup list"), fleet.operateWith(fleet.backupEnv, "backup list")]) {
+      const { output } = await listing;
+      expect(output).toContain("a disk was rolled back");
+      expect(output).not.toContain("can be restored to any moment");
+    }
     expectExit(
       await fetch(`--revision=${compacted}`),
       1,

@@ -410,3 +410,25 @@ test.for([2, 3])(
     expect(await plan(stored, { time: getArrival(25) })).toEqual({ from: 10, revision: 25 });
   },
 );
+
+test.for([10, 15])(
+  "after a disk's rollback to revision %i, the continuous range is that of the new history",
+  async (revision) => {
+    const { stored } = await storeChain();
+    await stored.addPiece(await stored.addBackup(5), 6, 10);
+    const next = await stored.addBackup(revision, { time: getArrival(60) });
+    const list = async () => stored.pieces.addReach(await stored.backups.list(), {});
+    expect(findContinuousRange(await list())).toBeUndefined();
+
+    const piece = {
+      firstRevision: revision + 1,
+      revision: 20,
+      time: getArrival(70),
+      lastEntry: next.lastEntry,
+    };
+    await stored.pieces.add(next, piece, []);
+    const listed = await list();
+    expect(findContinuousRange(listed)).toEqual({ from: getArrival(60), to: getArrival(70) });
+    expect(listed.filter(({ reach }) => reach?.rollback)).toMatchObject([{ reach: { revision: 40 } }]);
+  },
+);
