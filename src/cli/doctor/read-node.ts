@@ -7,17 +7,15 @@ import { type JoinCommand, readJoinCommand } from "#agent/member/settings/read-j
 import { SERVICE_LINK_VARIABLE } from "#cli/support/unknown-variables.ts";
 import { USE_JOIN } from "#etcd-core/config/agent-only.ts";
 import { findDefaultHost } from "#etcd-core/config/default-host.ts";
-import { ETCD_PREFIX, readEtcdFlags, withEtcdVariables } from "#etcd-core/config/etcd-dialect.ts";
+import { readEtcdFlags, withEtcdVariables } from "#etcd-core/config/etcd-dialect.ts";
 import { listNamedListenUrls } from "#etcd-core/config/node-checks.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { FLAGS_BY_RULES, NODE_FLAGS } from "#etcd-core/config/node-flags.ts";
 import { readConfigFile, readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { UsageError } from "#lib/errors.ts";
-import { toVariableName } from "#lib/flags/flags.ts";
 import type { LogFields } from "#lib/log/log-entry.ts";
 import { FLAG_WARNINGS } from "#lib/log/log-messages.ts";
 import { assessRelease } from "./assess/release.ts";
-import { usesDiscovery } from "./dry-run/bootstrap.ts";
 import type { InspectedLaunch } from "./files/launch.ts";
 import { dropUnknownValues } from "./files/unknown-value.ts";
 import { findRelease } from "./find-release.ts";
@@ -87,7 +85,6 @@ export function readNode(given: InspectedLaunch, prepared?: JoinCommand): Inspec
     if (read.type !== "run")
       throw new UsageError(`with --${read.type}, the program prints a message and exits`);
     const config = join === undefined ? read.config : withWrapper(read.config, join);
-    if (!join?.hasJoinUrl) findings.push(...assessEmptyDiscovery(launch, config));
     if (launch.program === undefined) findings.push(...assessListenNames(config));
     // `quorate join` does the discovery itself.
     const discovery = wrapper === undefined ? config.discovery : "";
@@ -158,7 +155,7 @@ function describeRejectedFlags(message: string): Finding {
 }
 
 function assessWarning(launch: InspectedLaunch, message: string, fields: LogFields): readonly Finding[] {
-  const { code, hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
+  const { code, advice, hint, key, "environment-variable": variable, "data-dir": dataDir } = fields;
   if (typeof hint === "string") {
     // The value is left out, because it may be a password.
     const [name = ""] = String(variable ?? key).split("=");
@@ -181,6 +178,7 @@ function assessWarning(launch: InspectedLaunch, message: string, fields: LogFiel
       ),
     ];
   }
+  if (code === FLAG_WARNINGS.emptyDiscovery) return [error("discovery_empty", message, String(advice))];
   // Whether a former name is a problem depends on the release; see `assessRelease`.
   if (code === FLAG_WARNINGS.renamed) return [];
   // A flag that has no effect in quorate does have one in etcd, so warn only for quorate.
@@ -206,22 +204,6 @@ function* assessNearMisses({ origin, environment }: InspectedLaunch): Generator<
         `rename it to ETCD_${bare}`,
       );
   }
-}
-
-/** Reports a discovery URL that is set but empty, which happens when the command that fetches a token fails. */
-function* assessEmptyDiscovery(
-  { argv, environment }: InspectedLaunch,
-  config: NodeConfig,
-): Generator<Finding> {
-  const isGiven = (flag: string): boolean =>
-    environment[toVariableName(flag, ETCD_PREFIX)] !== undefined ||
-    argv.some((word) => /^--?([^=]*)/.exec(word)?.[1] === flag);
-  if (isGiven("discovery") && !isGiven("initial-cluster") && !usesDiscovery(config))
-    yield error(
-      "discovery_empty",
-      "the discovery URL is empty, so the member forms a single-member cluster",
-      "use the URL that `quorate new` prints, or remove the setting",
-    );
 }
 
 function* assessOverridden({ argv, environment }: InspectedLaunch, path: string): Generator<Finding> {

@@ -8,6 +8,7 @@ import type { Logger } from "pino";
 import { getDiscoveryTlsFiles } from "#discovery-api/client/discovery-tls-flags.ts";
 import { ETCD_RELEASES, ETCD_VERSION } from "#etcd-api/proto/etcd-version.ts";
 import { getErrorCode, getErrorMessage, RefusedError } from "#lib/errors.ts";
+import { toVariableName } from "#lib/flags/flags.ts";
 import type { ListenUrl } from "#lib/flags/go-url.ts";
 import type { Environment, GivenFlags } from "#lib/flags/parse.ts";
 import { joinHostPort } from "#lib/host-port.ts";
@@ -103,6 +104,7 @@ export function readNodeConfig(
       rules,
       early,
     );
+    reportEmptyDiscovery(given, {}, early);
     return { type: "run", config: buildNodeConfig(settings, fileOnly, early, defaultHost) };
   }
   // Reject a join URL before the variables are logged. If its secret is malformed, the log might not redact it.
@@ -113,6 +115,7 @@ export function readNodeConfig(
   const cleared = clearDefaultInitialCluster(resolveSettings(given), given.has("initial-cluster"));
   const settings = validateSettings(withMinimumTimeouts(cleared, early), given, rules, early);
   checkAdvertised(settings, given);
+  reportEmptyDiscovery(given, environment, early);
   return { type: "run", config: buildNodeConfig(settings, NO_FILE, early, defaultHost) };
 }
 
@@ -219,6 +222,27 @@ function reportFormerNames({ clusterVersion }: NodeSettings, given: GivenFlags, 
         { flag: name, code: FLAG_WARNINGS.renamed },
         `--${name} is deprecated since etcd 3.6: use ${successor}`,
       );
+  }
+}
+
+/**
+ * Warns if a discovery setting is empty and nothing else names the other members, as happens when the command that
+ * fetches a token has failed. It is not an error, because etcd accepts it, and templates leave unused settings empty.
+ */
+function reportEmptyDiscovery(given: GivenFlags, environment: Environment, early: Logger): void {
+  const names = ["discovery", "discovery-srv", "discovery-token"];
+  if ([...names, "initial-cluster"].some((name) => given.get(name))) return;
+  for (const name of names) {
+    const variable = toVariableName(name, ETCD_PREFIX);
+    if (!given.has(name) && environment[variable] !== "") continue;
+    const setting = given.has(name) ? `--${name}` : variable;
+    early.warn(
+      {
+        code: FLAG_WARNINGS.emptyDiscovery,
+        advice: "give it a value and use a new data directory, or remove it if you want a single member",
+      },
+      `${setting} is empty, so a member without data forms a single-member cluster`,
+    );
   }
 }
 

@@ -76,4 +76,8 @@ export const MSG = {
 export type LogMessage = (typeof MSG)[keyof typeof MSG];
 
 /** The `code` field of the warnings whose message differs from flag to flag. */
-export const FLAG_WARNINGS = { noEffect: "flag_no_effect", renamed: "flag_renamed" } as const;
+export const FLAG_WARNINGS = {
+  noEffect: "flag_no_effect",
+  renamed: "flag_renamed",
+  emptyDiscovery: "discovery_empty",
+} as const;

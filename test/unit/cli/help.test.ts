@@ -50,7 +50,10 @@ function parse(words: readonly string[]): string {
 }
 
 test.each([...manuals])("%s has examples of itself, which its real flags accept", (name, { examples }) => {
-  const lines = examples.join("\n").replaceAll("\\\n", "").replaceAll("$URL", "http://10.0.1.5:8087/d1f3");
+  const lines = examples
+    .join("\n")
+    .replaceAll("\\\n", "")
+    .replaceAll(/\$URL|\$\{URL:\?\}/g, "http://10.0.1.5:8087/d1f3");
   const calls = [...lines.matchAll(/(?:^|\()quorate ((?:'[^']*'|[^|>)\n])+)/gm)];
   const names = calls.map(([, call = ""]) => parse(splitWords(call)));
   expect(names.filter((each) => each.startsWith(name))).not.toEqual([]);

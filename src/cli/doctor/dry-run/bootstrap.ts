@@ -37,7 +37,7 @@ export function computeListedClusterId({ initialCluster, initialClusterToken }: 
   );
 }
 
-export const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
+const usesDiscovery = ({ discovery, discoverySrv, discoveryV3 }: NodeConfig): boolean =>
   discovery !== "" || discoverySrv !== "" || discoveryV3 !== undefined;
 
 /** Validates the bootstrap settings. Returns at most one finding, because a start ends at its first error. */

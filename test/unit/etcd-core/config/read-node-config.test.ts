@@ -370,3 +370,27 @@ test("a node warns of the variables that only quorate join reads", () => {
   const { config: found, warnings } = read(["--data-dir=d"], { QUORATE_DISCOVERY: "http://service/token" });
   expect([found.discovery, warnings]).toMatchObject(["", [{ variable: "QUORATE_DISCOVERY" }]]);
 });
+
+describe("an empty discovery setting", () => {
+  const findEmpty = (argv: readonly string[], environment: Record<string, string> = {}) =>
+    read(argv, environment).warnings.flatMap(({ msg }) => /^(\S+) is empty/.exec(msg)?.[1] ?? []);
+
+  test.for(["discovery", "discovery-srv", "discovery-token"])("gets a warning: %s", (name) => {
+    const variable = `ETCD_${name.toUpperCase().replace("-", "_")}`;
+    expect(findEmpty([`--${name}`, ""])).toEqual([`--${name}`]);
+    expect(findEmpty([], { [variable]: "" })).toEqual([variable]);
+  });
+
+  test("gets a warning in a configuration file, which hides the variables", () => {
+    expect(findEmpty(["--config-file", file('discovery: ""')], { ETCD_DISCOVERY_SRV: "" })).toEqual([
+      "--discovery",
+    ]);
+  });
+
+  test.for(["--initial-cluster=default=http://localhost:2380", "--discovery-srv=example.com"])(
+    "gets no warning beside %s",
+    (flag) => {
+      expect(findEmpty([flag], { ETCD_DISCOVERY: "" })).toEqual([]);
+    },
+  );
+});
