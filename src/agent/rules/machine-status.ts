@@ -229,7 +229,7 @@ export interface MemberStatus {
   readonly revision?: number | undefined;
   /** Rises with each change of a user or a role. */
   readonly authRevision?: number | undefined;
-  /** Whether authentication is enabled. The agent only finds that out for backups, or if etcd does not confine its users. */
+  /** Whether authentication is enabled. The agent only finds that out where it matters; see `UserProbe`. */
   readonly hasUsers?: boolean | undefined;
   /** The index of the last log entry that it has applied. */
   readonly appliedIndex?: number | undefined;

@@ -73,6 +73,7 @@ export async function completeSettings(
     applyDefaults(given, { name, address, tlsFolder: temporary?.folder ?? folder }),
   );
   checkExtraHosts(command.settings);
+  warnOfRequiredCertificates(command.settings, context.logger);
   const record = { token: "", domains: {}, ...previousRun.record, name, address, device };
   return {
     command,
@@ -163,6 +164,19 @@ function warnOfMistakes(
     logger.warn(
       { found: others.map((path) => resolve(path, "..")) },
       "starting without data, although there is data under another name; to use it, set --data-dir",
+    );
+}
+
+/** Warns if the operator has turned off client certificates, because etcd demands them whenever it has a CA file. */
+function warnOfRequiredCertificates({ member }: AgentSettings, logger: Logger): void {
+  if (member.derivedTls.client && !member.clientTls.clientCertAuth)
+    logger.warn(
+      "clients still need a certificate although --client-cert-auth is false, which only stops etcd from taking the user from it; " +
+        "remove the setting, and see `quorate docs develop/clients clients-without-a-certificate`",
+    );
+  if (member.derivedTls.peer && !member.peerTls.clientCertAuth)
+    logger.warn(
+      "peers still need a certificate although --peer-client-cert-auth is false; remove the setting",
     );
 }
 

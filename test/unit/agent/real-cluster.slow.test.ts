@@ -161,7 +161,7 @@ describe("an agent", () => {
   test("finds that its member serves only if a read is answered", async () => {
     const child = spawn("sleep", ["600"]);
     onTestFinished(() => void child.kill());
-    const member = new ChildMember(child, a.settings, () => {});
+    const member = new ChildMember(child, a.settings, silentLogger, () => {});
     await expect.poll(() => member.readStatus()).toMatchObject({ role: "leader", serves: true });
     vi.spyOn(GrpcClient.prototype, "call").mockRejectedValue(new Error("the read has timed out"));
     await expect.poll(() => member.readStatus()).toMatchObject({ role: "leader", serves: false });

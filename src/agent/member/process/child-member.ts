@@ -4,6 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
 import type { MemberProcess } from "#agent/machine.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { ExitErrorFinder, NO_ERROR } from "#agent/rules/member-failures.ts";
@@ -52,14 +53,14 @@ export class ChildMember implements MemberProcess {
   #isStopping = false;
 
   /** `onDescendants` is called when the child turns out to have started other processes. */
-  constructor(child: ChildProcess, settings: AgentSettings, onDescendants: () => void) {
+  constructor(child: ChildProcess, settings: AgentSettings, logger: Logger, onDescendants: () => void) {
     this.#child = child;
     this.#settings = settings;
     this.#onDescendants = onDescendants;
     if (child.stdout) this.#passOn(child.stdout, process.stdout);
     if (child.stderr) this.#passOn(child.stderr, process.stderr);
     this.#probe = new ReadProbe(settings);
-    this.#users = new UserProbe(settings);
+    this.#users = new UserProbe(settings, logger);
     child.once("exit", () => this.#probe.close());
     const ended = new Promise<MemberExit>((resolve) => {
       const finish = (): void => resolve({ code: toExitCode(child), error: this.#explainExit() });

@@ -112,15 +112,12 @@ export class ChildProgram implements MemberProgram {
     // Only an agent that outlives its member needs to read its errors. Standard input is never passed on, because it
     // may hold the secret.
     const output = hasJoinUrl ? "pipe" : "inherit";
-    const child = await spawnMember(adaptToSystemd(hasJoinUrl ? adaptToTerminal(launch, etcd) : launch), [
-      "ignore",
-      output,
-      output,
-    ]);
+    const adapted = adaptToSystemd(hasJoinUrl ? adaptToTerminal(launch, etcd) : launch);
+    const child = await spawnMember(adaptToHttpProxy(adapted, settings.member), ["ignore", output, output]);
     const pid = must(child.pid, () => "a spawned process has no ID");
     const record = (): void => recordMember(folder, pid, this.#logger);
     record();
-    const member = new ChildMember(child, settings, record);
+    const member = new ChildMember(child, settings, this.#logger, record);
     this.#running = { child, member };
     if (this.#command.watchdogMs > 0) void this.#killIfHung(member);
     return member;
@@ -180,6 +177,25 @@ function adaptToTerminal(launch: MemberLaunch, etcd: EtcdCommand): MemberLaunch 
 function adaptToSystemd({ argv, environment }: MemberLaunch): MemberLaunch {
   const changes = { MAINPID: String(process.pid), WATCHDOG_USEC: undefined, WATCHDOG_PID: undefined };
   return { argv, environment: environment["NOTIFY_SOCKET"] ? { ...environment, ...changes } : environment };
+}
+
+/**
+ * Adds the hosts of the member's client listeners to `NO_PROXY`. etcd's JSON gateway calls the member's own gRPC server
+ * at its listen address, and Go would send even a call to 0.0.0.0 to the proxy in `HTTPS_PROXY`.
+ */
+export function adaptToHttpProxy(
+  launch: MemberLaunch,
+  { listenClientUrls }: Pick<MemberSettings, "listenClientUrls">,
+): MemberLaunch {
+  const { argv, environment } = launch;
+  const hosts = listenClientUrls
+    .filter(({ scheme }) => scheme.startsWith("http"))
+    .filter(({ host, port }) => chooseProxyLikeGo(host, port, environment) !== undefined)
+    .map(({ host }) => host);
+  if (hosts.length === 0) return launch;
+  const given = environment["NO_PROXY"] || environment["no_proxy"];
+  const exceptions = given ? [given, ...hosts] : hosts;
+  return { argv, environment: { ...environment, NO_PROXY: exceptions.join(",") } };
 }
 
 /**

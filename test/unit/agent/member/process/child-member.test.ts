@@ -8,6 +8,7 @@ import { EtcdCommand } from "#agent/member/settings/etcd-command.ts";
 import { JOIN_FLAGS } from "#agent/member/settings/join-flags.ts";
 import { readJoinCommand } from "#agent/member/settings/read-join-command.ts";
 import { parseFlags } from "#lib/flags/parse.ts";
+import { silentLogger } from "#lib/log/logger.ts";
 
 const INFO = '{"level":"info","msg":"applied"}\n';
 const FATAL = '{"level":"fatal","msg":"no space","request":"put hunter2"}\n';
@@ -29,7 +30,7 @@ async function runMember(chunks: readonly string[], backlogBytes = 0) {
     exitCode: 1,
     signalCode: null,
   });
-  const member = new ChildMember(child as unknown as ChildProcess, settings, () => undefined);
+  const member = new ChildMember(child as unknown as ChildProcess, settings, silentLogger, () => undefined);
   for (const chunk of chunks) {
     child.stderr.write(chunk);
     await yieldTurn();

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { findProxyVariable } from "#agent/member/process/child-program.ts";
+import { adaptToHttpProxy, findProxyVariable } from "#agent/member/process/child-program.ts";
+import { parseUrls } from "#lib/flags/go-url.ts";
 
 test.for([
   ["etcd", "http", { HTTP_PROXY: "proxy:1", NO_PROXY: "service" }, "HTTP_PROXY"],
@@ -14,3 +15,14 @@ test.for([
     expect(findProxyVariable(launch, `${scheme}://10.0.0.1:2380`)).toBe(variable);
   },
 );
+
+test.for([
+  ["https://0.0.0.0:2379", { HTTPS_PROXY: "proxy:1", NO_PROXY: "10.0.0.0/8" }, "10.0.0.0/8,0.0.0.0"],
+  ["http://[::]:2379", { https_proxy: "proxy:1", no_proxy: "service" }, "service,::"],
+  ["http://10.0.0.1:2379,http://127.0.0.1:2379,unix://socket:0", { HTTPS_PROXY: "proxy:1" }, "10.0.0.1"],
+  ["https://0.0.0.0:2379", { HTTPS_PROXY: "proxy:1", NO_PROXY: "*" }, "*"],
+  ["https://0.0.0.0:2379", {}, undefined],
+] as const)("a member that listens on %s with %j gets NO_PROXY=%s", ([urls, environment, exceptions]) => {
+  const launch = adaptToHttpProxy({ argv: ["etcd"], environment }, { listenClientUrls: parseUrls(urls) });
+  expect(launch.environment).toEqual({ ...environment, NO_PROXY: exceptions });
+});
