@@ -42,8 +42,8 @@ test.for(selectPrograms("etcd 3.5", "etcd 3.4", "quorate node"))(
     const open = start(listen, "--client-cert-auth=false", "--peer-client-cert-auth=false");
     await open.waitForOutput(/clients still need a certificate.*peers still need a certificate/s);
     await open.waitForOutput(OPEN_TO_ALL);
-    await expect(curl("-k", `${host.clientUrl}/version`)).rejects.toThrow();
-    await expect(curl("-k", `${host.peerUrl}/version`)).rejects.toThrow();
+    await expect(curl("-k", `${host.clientUrl}/version`)).rejects.toThrow("ended with");
+    await expect(curl("-k", `${host.peerUrl}/version`)).rejects.toThrow("ended with");
     expect(await curl(...PUT, `${plainUrl}/v3/kv/put`)).toContain("revision");
     await fleet.enableAuth(host);
     await open.stop();

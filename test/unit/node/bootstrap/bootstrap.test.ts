@@ -160,7 +160,7 @@ describe("a founder that finds its peers in DNS", () => {
 
   test("asks all peers at once, and starts if they are silent", async () => {
     const timeout = Promise.withResolvers<never>();
-    const fetchMembers = vi.fn(() => timeout.promise);
+    const fetchMembers = vi.fn<ClusterClient["fetchMembers"]>(() => timeout.promise);
     const starting = start({ ...NOBODY, fetchMembers });
     await expect.poll(() => fetchMembers.mock.calls.length, { interval: 1 }).toBe(2);
     timeout.reject(new Error("timeout"));
