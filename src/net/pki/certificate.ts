@@ -4,6 +4,7 @@ import "reflect-metadata";
 import { createPublicKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
+import { withoutZone } from "#lib/ipv6-zone.ts";
 import { createRenewalSerial, createSerial } from "./serial-number.ts";
 import { type Issuer, toSigningOptions } from "./signing.ts";
 
@@ -47,7 +48,10 @@ export async function issueCertificate(
     await x509.SubjectKeyIdentifierExtension.create(publicKey),
   ];
   if (!isAuthority) extensions.push(new x509.ExtendedKeyUsageExtension(usages.map((each) => PURPOSES[each])));
-  const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
+  const names = hosts.map(
+    (host): x509.JsonGeneralName =>
+      isIP(host) === 0 ? { type: "dns", value: host } : { type: "ip", value: withoutZone(host) },
+  );
   if (names.length > 0) extensions.push(new x509.SubjectAlternativeNameExtension(names));
   const signer =
     issuer === "self"

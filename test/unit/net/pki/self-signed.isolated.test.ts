@@ -97,6 +97,12 @@ test("a self-signed certificate without hosts has no alternative names", async (
   expect(new X509Certificate(readFileSync(certFile)).subjectAltName).toBeUndefined();
 });
 
+test.each(["fe80::11%25lo", "fe80::11%eth0"])("--auto-tls leaves the zone of %s out", async (host) => {
+  const { certFile } = await ensureSelfSigned(emptyFolder(), [host], 1, silentLogger);
+  const { ip } = parseAlternativeNames(new X509Certificate(readFileSync(certFile)));
+  expect(ip).toEqual(["FE80:0:0:0:0:0:0:11"]);
+});
+
 test("--auto-tls names the directory that it cannot create", async () => {
   const file = join(emptyFolder(), "file");
   writeFileSync(file, "");
