@@ -174,17 +174,6 @@ export class Engine extends ReplicaView implements V3Node {
     request: V3RequestInits[K],
     caller?: AuthCaller,
   ): Promise<V3Responses[K]> {
-    if (kind !== "compaction") return this.#proposeNow(kind, request, caller);
-    // Every member starts a thread to compute a compaction's hash. Wait while the previous one is still running, so
-    // that a client cannot request compactions faster than they are hashed.
-    return this.database.hashes.waitUntilStored().then(() => this.#proposeNow(kind, request, caller));
-  }
-
-  #proposeNow<K extends V3Kind>(
-    kind: K,
-    request: V3RequestInits[K],
-    caller?: AuthCaller,
-  ): Promise<V3Responses[K]> {
     if (!this.#isRunning) return Promise.reject(RPC_ERRORS.stopped);
     this.#scheduleTurn();
     const ticket = this.replica.requests.proposeV3(kind, request, caller);

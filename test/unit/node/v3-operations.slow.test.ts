@@ -160,22 +160,24 @@ describe("one member", () => {
     expect(await node.v3.database.hashKv(40)).toMatchObject({ compactRevision: -1 });
   });
 
-  test("holds a compaction back for half a second while the previous one is being hashed", async () => {
+  test("applies a compaction at once, without a hash, while the previous one is being hashed", async () => {
     const node = await startOneMember();
     for (let at = 0; at < 3; at += 1) await put(node, "k", `v${at}`);
     const hash = Promise.withResolvers<number>();
-    const hashStartsMs: number[] = [];
-    vi.spyOn(node.v3.node.machine.backend, "takeView").mockImplementation(() => {
-      hashStartsMs.push(performance.now());
-      return { hashKv: () => hash.promise, close() {} } as unknown as BackendView;
-    });
-    for (const revision of [2n, 3n])
-      await node.v3.node.propose("compaction", create(CompactionRequestSchema, { revision }));
-    const appliedMs = performance.now();
+    const view = { hashKv: () => hash.promise, close() {} } as unknown as BackendView;
+    const takeView = vi.spyOn(node.v3.node.machine.backend, "takeView").mockReturnValue(view);
+    const compact = (revision: bigint): Promise<unknown> =>
+      node.v3.node.propose("compaction", create(CompactionRequestSchema, { revision }));
+    await compact(2n);
+    // Requests are applied in the order of their proposals, so a compaction that had to wait would be overtaken.
+    const second = compact(3n);
+    await put(node, "k", "later");
+    const { compactRevision } = node.v3.node.machine.kv;
+    const hashCount = takeView.mock.calls.length;
     hash.resolve(7);
-    // The second compaction then goes ahead without a hash of its own.
-    expect(hashStartsMs).toHaveLength(1);
-    expect(appliedMs - Math.min(...hashStartsMs)).toBeGreaterThan(450);
+    await second;
+    expect(compactRevision).toBe(3);
+    expect(hashCount).toBe(1);
   });
 
   test("compacts automatically with a periodic retention", async () => {

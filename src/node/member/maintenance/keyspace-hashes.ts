@@ -13,11 +13,6 @@ import type { DatabaseReads } from "./database-reads.ts";
 
 /** The number of compaction hashes to store (etcd hashStorageMaxSize). The oldest is dropped. */
 const KEPT_MAX = 10;
-/**
- * How long a compaction may wait for the previous one's hash. Hashing a large database takes longer than a client should
- * wait.
- */
-const STORED_WAIT_MS_MAX = 500;
 
 /** The hash of the keyspace up to a compacted revision. */
 export interface CompactionHash {
@@ -94,14 +89,6 @@ export class KeyspaceHashes {
   onCompacted(revision: number, before: number): Promise<void> {
     if (!this.#isStoring) this.#latest = this.#store(revision, before);
     return this.#latest;
-  }
-
-  /** Like `latest`, but waits no longer than `STORED_WAIT_MS_MAX`. */
-  waitUntilStored(): Promise<void> {
-    return new Promise((resolve) => {
-      setTimeout(resolve, STORED_WAIT_MS_MAX).unref();
-      void this.#latest.then(resolve);
-    });
   }
 
   async #store(revision: number, before: number): Promise<void> {

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { V3Machine } from "#etcd-core/state/v3-machine.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
@@ -6,30 +6,6 @@ import type { DatabaseReads } from "#node/member/maintenance/database-reads.ts";
 import { KeyspaceHashes } from "#node/member/maintenance/keyspace-hashes.ts";
 
 vi.mock("#lib/start-thread.ts", { spy: true });
-
-test("a compaction waits only while an earlier one is being hashed, and at most half a second", async () => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const hash = Promise.withResolvers<number>();
-  const machine = { backend: { takeView: () => ({ hashKv: () => hash.promise, close() {} }) } };
-  const hashes = new KeyspaceHashes(() => machine as unknown as V3Machine, {} as DatabaseReads, silentLogger);
-  const released: string[] = [];
-
-  void hashes.waitUntilStored().then(() => released.push("first"));
-  await vi.advanceTimersByTimeAsync(0);
-  expect(released.splice(0)).toEqual(["first"]);
-
-  void hashes.onCompacted(5, -1);
-  void hashes.waitUntilStored().then(() => released.push("late"));
-  await vi.advanceTimersByTimeAsync(499);
-  void hashes.waitUntilStored().then(() => released.push("stored"));
-  expect(released).toEqual([]);
-  await vi.advanceTimersByTimeAsync(1);
-  expect(released).toEqual(["late"]);
-  hash.resolve(7);
-  await vi.advanceTimersByTimeAsync(0);
-  expect(released).toEqual(["late", "stored"]);
-});
 
 test("a member that catches up over 20 compactions keeps only one view open for their hashes", async () => {
   const hash = Promise.withResolvers<number>();
