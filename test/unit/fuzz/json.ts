@@ -11,10 +11,13 @@ import { RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
 import { JsonError, JsonSplitter } from "#node/api/http/json-splitter.ts";
 import { parseSingleJsonValue } from "#node/api/v2/json-value.ts";
+import { getGatewayDialect } from "#node/api/v3/gateway/gateway-dialect.ts";
 import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
 import { drawMessage } from "./random-message.ts";
+
+const DIALECT = getGatewayDialect("3.7.0");
 
 const REQUESTS = 3000;
 const TOKEN = /"(?:[^"\\]|\\.)*"|[\w.+-]+|./gs;
@@ -39,7 +42,10 @@ export function fuzzJson(seed: number): Promise<number> {
     const message = drawMessage(random, schema);
     let json = toJsonString(schema, message, { useProtoFieldName: true });
     try {
-      deepStrictEqual(runToEnd(encodeJsonRequest(schema, Buffer.from(json))), encodeMessage(schema, message));
+      deepStrictEqual(
+        runToEnd(encodeJsonRequest(schema, Buffer.from(json), DIALECT)),
+        encodeMessage(schema, message),
+      );
       json = damage(random, json);
       checkDamaged(json, schema);
     } catch (cause) {
@@ -65,7 +71,7 @@ function checkDamaged(json: string, schema: DescMessage): void {
     const end = splitter.scan(bytes);
     if (splitter.isIncomplete || json.trim() === "") return;
     const value = end === -1 ? bytes : bytes.subarray(0, end);
-    decodeMessage(schema, runToEnd(encodeJsonRequest(schema, value)));
+    decodeMessage(schema, runToEnd(encodeJsonRequest(schema, value, DIALECT)));
     strictEqual(parses(value.toString()), true, "the gateway accepted invalid JSON");
   } catch (error) {
     if (!(error instanceof RpcError || error instanceof JsonError)) throw error;

@@ -18,6 +18,8 @@ export interface GatewayDialect {
   readonly notFound: ApiResponse;
   readonly wrongMethod: ApiResponse;
   readonly ignoresUnknownEnums: boolean;
+  /** Whether base64 may also lack its padding, or use the URL-safe alphabet. */
+  readonly detectsBase64Variant: boolean;
 }
 
 /**
@@ -37,6 +39,7 @@ const V1: GatewayDialect = {
   notFound: plainError(404, "Not Found"),
   wrongMethod: plainError(405, "Method Not Allowed"),
   ignoresUnknownEnums: false,
+  detectsBase64Variant: false,
 };
 
 const V2: GatewayDialect = {
@@ -46,6 +49,7 @@ const V2: GatewayDialect = {
   notFound: toStatusResponse(new RpcError(Code.notFound, "Not Found")),
   wrongMethod: toStatusResponse(new RpcError(Code.unimplemented, "Method Not Allowed")),
   ignoresUnknownEnums: true,
+  detectsBase64Variant: true,
 };
 
 /** The response body of a failed unary call. */

@@ -227,7 +227,7 @@ export class GatewayStream implements ServerStream<Uint8Array, Uint8Array> {
       if (!this.call.isFinished) this.guard(() => this.#onMessage?.(message));
     };
     try {
-      const steps = encodeJsonRequest(request, value, dialect.ignoresUnknownEnums);
+      const steps = encodeJsonRequest(request, value, dialect);
       const message = isShortMessage(value) ? runToEnd(steps) : this.call.lane.runInSlices(steps);
       this.#isParsing = message instanceof Promise;
       if (!(message instanceof Promise)) deliver(message);

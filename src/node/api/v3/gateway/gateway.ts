@@ -337,7 +337,7 @@ function* encodeFirstMessage(
   body: Uint8Array,
   request: DescMessage,
   jsonBytesMax: number,
-  { ignoresUnknownEnums }: GatewayDialect,
+  dialect: GatewayDialect,
 ): Steps<Uint8Array> {
   const splitter = createRequestSplitter(jsonBytesMax);
   let value: Uint8Array | undefined;
@@ -353,7 +353,7 @@ function* encodeFirstMessage(
   }
   if (value === undefined && splitter.isBetweenValues) return EMPTY_BYTES;
   if (splitter.isIncomplete) throw UNEXPECTED_END;
-  return yield* encodeJsonRequest(request, value ?? body, ignoresUnknownEnums);
+  return yield* encodeJsonRequest(request, value ?? body, dialect);
 }
 
 /** Maps the URL paths of the JSON gateway to methods. Source: etcd `api/etcdserverpb/rpc.proto` (google.api.http). */

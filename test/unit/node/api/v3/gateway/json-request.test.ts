@@ -2,9 +2,10 @@ import { type DescMessage, type MessageShape, toJsonString } from "@bufbuild/pro
 import { expect, test } from "vitest";
 import { decodeMessage, encodeMessage } from "#etcd-api/proto/codec.ts";
 import { AuthRoleAddRequestSchema, PutRequestSchema, TxnRequestSchema } from "#etcd-api/proto/gen/rpc_pb.ts";
-import { Code } from "#etcd-api/proto/rpc-error.ts";
+import { Code, RpcError } from "#etcd-api/proto/rpc-error.ts";
 import { utf8Encode } from "#lib/bytes/utf8.ts";
 import { runToEnd } from "#lib/limits/steps.ts";
+import { getGatewayDialect } from "#node/api/v3/gateway/gateway-dialect.ts";
 import { encodeJsonRequest } from "#node/api/v3/gateway/json-request.ts";
 import { Random } from "#test/sim/random.ts";
 import { METHODS } from "#test/support/api-methods.ts";
@@ -18,10 +19,10 @@ const REJECTED = expect.objectContaining({
 function read<S extends DescMessage>(
   schema: S,
   json: string | Uint8Array,
-  ignoresUnknownEnums = false,
+  version = "3.5.16",
 ): MessageShape<S> {
   const bytes = typeof json === "string" ? utf8Encode(json) : json;
-  return decodeMessage(schema, runToEnd(encodeJsonRequest(schema, bytes, ignoresUnknownEnums)));
+  return decodeMessage(schema, runToEnd(encodeJsonRequest(schema, bytes, getGatewayDialect(version))));
 }
 
 test.each([{ useProtoFieldName: true }, { enumAsInteger: true }, { alwaysEmitImplicit: true }])(
@@ -76,10 +77,10 @@ test("a null does not count as a member of a oneof, and the last of several memb
   expect(success[0]?.request.case).toBe("requestPut");
 });
 
-test("an unknown field is always ignored, but an unknown enum name only on request", () => {
+test("an unknown field is always ignored, but an unknown enum name only from 3.6 on", () => {
   const json = '{"compare":[{"target":"MODIFIED"}]}';
   expect(() => read(TxnRequestSchema, json)).toThrow('CompareTarget from JSON: "MODIFIED"');
-  expect(read(TxnRequestSchema, json, true).compare).toHaveLength(1);
+  expect(read(TxnRequestSchema, json, "3.6.0").compare).toHaveLength(1);
   expect(read(TxnRequestSchema, '{"compare":[{"x":1,"__proto__":{}}]}').compare).toHaveLength(1);
 });
 
@@ -89,12 +90,41 @@ test("invalid Unicode in gateway JSON is replaced with U+FFFD", () => {
   expect(readName('{"name":"\\ud83d\\ude00\\ud83d \\udcff\\\\\\""}')).toBe('\u{1f600}\ufffd \ufffd\\"');
 });
 
-test.each(["foo", "YQ", "YWJj*", "Y===", "YQ=", "YQ=x", "_w==", "\nYWJjY"])(
-  "the invalid base64 %j is rejected",
-  (key) => {
-    expect(() => read(PutRequestSchema, JSON.stringify({ key }))).toThrow(REJECTED);
-  },
-);
+/** Returns the key in hexadecimal, or undefined if it is rejected as invalid. */
+function decodeKey(key: string, version: string): string | undefined {
+  try {
+    return Buffer.from(read(PutRequestSchema, JSON.stringify({ key }), version).key).toString("hex");
+  } catch (error) {
+    if (error instanceof RpcError && error.code === Code.invalidArgument) return undefined;
+    throw error;
+  }
+}
+
+test.each<[text: string, hexIn35: string | undefined, hexIn37: string | undefined]>([
+  ["YQ==", "61", "61"],
+  ["YWJj\n", "616263", "616263"],
+  ["YQ", undefined, "61"],
+  ["YQ\n", undefined, "61"],
+  ["foo", undefined, "7e8a"],
+  ["-_8=", undefined, "fbff"],
+  ["-_8", undefined, "fbff"],
+  ["_w==", undefined, "ff"],
+  ["YQ==\n", "61", undefined],
+  ["YQ==\r", "61", undefined],
+  ["hunter2\n", undefined, undefined],
+  ["YQ\r\n", undefined, undefined],
+  ["YQ=\n", undefined, undefined],
+  ["-/8=", undefined, undefined],
+  ["YWJj*", undefined, undefined],
+  ["Y===", undefined, undefined],
+  ["Y=\n=\n=\n\n", undefined, undefined],
+  ["YQ=", undefined, undefined],
+  ["YQ=x", undefined, undefined],
+  ["YQ==\nYQ==", undefined, undefined],
+  ["\nYWJjY", undefined, undefined],
+])("the base64 %j is read or rejected as in etcd 3.5 and 3.7", (key, hexIn35, hexIn37) => {
+  expect([decodeKey(key, "3.5.16"), decodeKey(key, "3.7.0")]).toEqual([hexIn35, hexIn37]);
+});
 
 test("line breaks in base64 are ignored", () => {
   const { key } = read(PutRequestSchema, JSON.stringify({ key: "\nYW\r\nI\n=\n" }));
