@@ -9,15 +9,13 @@ import { ELEMENT_BYTES, KEY_BYTES_MAX, PAGE_HEAD_BYTES, VALUE_BYTES_MAX } from "
 
 export const PAGE_SIZE = 4096;
 
-/** Pages are filled to 90 %, as in etcd, which leaves room for later changes. */
-const FILL = Math.floor(PAGE_SIZE * 0.9);
+/** The last tenth of a page stays free, as in etcd, which leaves room for later changes. */
+const SPARE_BYTES = Math.ceil(PAGE_SIZE * 0.1);
 /**
- * A page takes at least this many elements, even if it then needs overflow pages. bbolt does not split such a page
- * either (`node.splitTwo`).
+ * A page takes at least this many elements, even if it then needs overflow pages. It is bbolt's `MinKeysPerPage`. With
+ * any other number, values of some sizes would need more room than in etcd, and a restored database could exceed its quota.
  */
-const ELEMENTS_MIN = 4;
-/** The element count in a page header has 16 bits. */
-const ELEMENTS_MAX = 0xffff - 1;
+const ELEMENTS_MIN = 2;
 
 /** One page, including its overflow pages. */
 export interface PageLayout {
@@ -78,7 +76,8 @@ function layOutLevel(elements: Iterable<ElementSize>, from: number): PageLayout[
     checkElement(key, valueBytes, lastKey);
     lastKey = key;
     const size = ELEMENT_BYTES + key.length + valueBytes;
-    if ((count >= ELEMENTS_MIN && bytes + size > FILL) || count >= ELEMENTS_MAX) close();
+    const roomBytes = countPages(bytes) * PAGE_SIZE - SPARE_BYTES - bytes;
+    if (count >= ELEMENTS_MIN && size > roomBytes) close();
     if (count === 0) firstKey = key.slice();
     count += 1;
     bytes += size;

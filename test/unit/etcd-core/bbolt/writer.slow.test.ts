@@ -87,6 +87,22 @@ describe("the bbolt tree layout", () => {
       { numRuns: 200 },
     );
   });
+
+  test("needs no more leaf pages than etcd, so that a restored database still fits its quota", () => {
+    const count = 600;
+    const keys = items(count, 17, () => 0).map(({ key }) => key);
+    for (let valueBytes = 10; valueBytes < 13_000; valueBytes += 10) {
+      // bbolt fills a page to 90 % for etcd, but with at least two elements. A page and an element have 16-byte headers.
+      const elementBytes = 16 + 17 + valueBytes;
+      const perLeaf = Math.max(2, Math.floor((0.9 * 4096 - 16) / elementBytes));
+      const etcdPages = Math.ceil(count / perLeaf) * Math.ceil((16 + perLeaf * elementBytes) / 4096);
+      const { branches } = layOutTree(
+        keys.map((key) => ({ key, valueBytes })),
+        0,
+      );
+      expect(branches[0]?.[0]?.id, `values of ${valueBytes} bytes`).toBeLessThanOrEqual(etcdPages);
+    }
+  });
 });
 
 describe("the bbolt writer throws InvariantError", () => {
