@@ -3,6 +3,7 @@
  * interrupted at any point.
  */
 
+import { formatQuotaShare, getQuotaShare } from "#discovery-api/health/check-space.ts";
 import { EnvironmentError, isExpectedError, RefusedError } from "#lib/errors.ts";
 import { plural } from "#lib/plural.ts";
 import type { AgentNetwork, Clock } from "../machine.ts";
@@ -78,7 +79,7 @@ export async function followGrowth(
   /** The most that each awaited machine has received, so that a transfer that keeps starting over is no progress. */
   const receivedBytes = new Map<string, number>();
   for (; ; await clock.sleep(POLL_MS)) {
-    const { member, activity, failure, lineage, size = 0 } = await pollStatus(io, first);
+    const { member, activity, failure, lineage, alarms = [], size = 0 } = await pollStatus(io, first);
     // A member that has failed only once, for example because it was killed, is about to start again.
     if (activity.type === "failed" && failure?.attempts !== 1)
       throw new RefusedError(
@@ -99,6 +100,17 @@ export async function followGrowth(
     );
     const names = voters.map(({ name }) => name);
     if (voters.length > progress.count) progress = { count: voters.length, atMs: clock.now() };
+    // A database above its quota looks healthy until the first write raises the alarm.
+    const isFull = getQuotaShare(member) >= 1 || alarms.some(({ type }) => type === "NOSPACE");
+    if (voters.length > 0 && isFull) {
+      const usage = `the database of ${first.name} uses ${formatQuotaShare(member ?? {})}`;
+      show(`Waiting for the agents to make room, because ${usage}`);
+      if (clock.now() - progress.atMs < STALL_MS) continue;
+      throw new RefusedError("not_recovered", `the new cluster has the data, but rejects writes: ${usage}`, {
+        // `quorate restart` would wait for the other voters, which cannot join a full cluster.
+        advice: "raise ETCD_QUOTA_BACKEND_BYTES and restart `quorate join` on every machine",
+      });
+    }
     if (voters.length > 0)
       show(`The cluster accepts writes, with ${voters.length} of ${size} members: ${joinNames(names)}`);
     else if (progress.count === 0) show(`${first.name} is starting the new cluster`);

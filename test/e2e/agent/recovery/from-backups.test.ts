@@ -101,6 +101,36 @@ test("a restore fills a new cluster from another cluster's backups, and changes 
   expect(await source.put(a, "key", "last")).toBe(revision + 1);
 });
 
+test("a restore above the quota fails, and a quota that would hold the original database cures it", {
+  timeout: 600_000,
+}, async (context) => {
+  const [lab, etcd] = openLab(context, etcd35);
+  const source = await Fleet.open(lab, etcd, 1, { tls: "none" });
+  const copy = await Fleet.open(lab, etcd, 2, { tls: "none", service: source.service });
+  const [a] = await source.found("a");
+  // etcd needs about 850 kB for these keys.
+  const value = "v".repeat(1000);
+  for (let at = 0; at < 600; at += 1) {
+    const body = JSON.stringify({ key: btoa(`key${at}`), value: btoa(value) });
+    await (await fetch(`${a.clientUrl}/v3/kv/put`, { method: "POST", body })).text();
+  }
+  await source.beginBackups(a);
+  const env = { ETCD_QUOTA_BACKEND_BYTES: "700000" };
+  const machines = await copy.found({ name: "b", env }, { name: "c", env });
+
+  // The command waits two minutes for room, which is longer than `operate` allows.
+  const origin = [`--from-cluster=${source.joinUrl}`, `--backup-from=${source.backups}`];
+  const command = copy.startCommand("restore", "--time=latest", "--yes", "--skip-backup", ...origin);
+  const result = { ...(await command.exited), output: command.output };
+  expectExit(result, 1, /rejects writes.*raise ETCD_QUOTA_BACKEND_BYTES and restart `quorate join`/s);
+  expect(result.output).not.toContain("accepts writes");
+
+  for (const machine of machines) await machine.restart({ env: { ETCD_QUOTA_BACKEND_BYTES: "1200000" } });
+  await copy.awaitReport(machines);
+  await copy.etcdctl(machines, "put", "key", "after");
+  for (const machine of machines) expect(await copy.get(machine, "key599")).toBe(value);
+});
+
 test("another member begins a new chain when the recording one dies, and a plan says how far a damaged one goes", async (context) => {
   const [lab, etcd] = openLab(context, etcd35);
   const cluster = await Fleet.open(lab, etcd, 3, { tls: "none" });
