@@ -82,7 +82,7 @@ export async function startServing(
   try {
     const fileTls =
       options.tls &&
-      (await openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "net/pki" })));
+      openServerTls({ ...options.tls, files: options.tls }, logger.child({ caller: "net/pki" }));
     restoreKeys(options, logger);
     const keyEvents = new EventLog(logger);
     const access = new Access(options.access, logger.child({ caller: "discovery/access" }), keyEvents);

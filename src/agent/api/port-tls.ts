@@ -86,8 +86,8 @@ export async function openPortTls(
     ciphers: toOpensslCiphers(cipherSuites),
   };
   const allowed = { commonNames: peerTls.allowedCommonNames, hostnames: peerTls.allowedHostnames };
-  const caller = await openPeerFiles(files, allowed, protocol, logger);
-  const server = await openServerTls(
+  const caller = openPeerFiles(files, allowed, protocol, logger);
+  const server = openServerTls(
     { files: peerTls, trustedCaFile: files.caFile, clientCertAuth: true, protocol },
     logger,
   );
@@ -115,15 +115,15 @@ export async function openOperatorTls(
   return (await deriveTls(key, [])).caller;
 }
 
-async function openPeerFiles(
+function openPeerFiles(
   files: PeerFiles,
   allowed: AllowedNames,
   protocol: TlsProtocol,
   logger: Logger,
-): Promise<CallerTls> {
+): CallerTls {
   const { caFile: trustedCaFile, crlFile } = files;
   const checkName = createNameCheck(allowed);
-  const readRevoked = crlFile === undefined ? undefined : await openRevocations(crlFile, logger);
+  const readRevoked = crlFile === undefined ? undefined : openRevocations(crlFile, logger);
   return {
     ...openClientTls({ files, trustedCaFile, skipVerification: false, allowed: ANY_NAME, protocol }, logger),
     hasOwnCa: true,

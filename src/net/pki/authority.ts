@@ -22,8 +22,9 @@ import {
   parsePemCertificates,
   parsePemPrivateKey,
 } from "./key-pair.ts";
+import { type CrlFile, parseRevokedSerials } from "./parse-revocations.ts";
 import { readForeignPkiFile } from "./reloading.ts";
-import { type CrlFile, createRevocationList, parseRevokedSerials } from "./revocation-list.ts";
+import { createRevocationList } from "./revocation-list.ts";
 import type { Issuer } from "./signing.ts";
 
 export interface Authority extends Issuer {

@@ -1,11 +1,10 @@
-/** Reads and writes certificate revocation lists (RFC 5280 §5), which Node has no API for. */
+/** Writes certificate revocation lists (RFC 5280 §5), which Node has no API for. */
 // oxlint-disable-next-line import/no-unassigned-import -- the X.509 library needs this polyfill first
 import "reflect-metadata";
 import type { X509Certificate } from "node:crypto";
 import * as x509 from "@peculiar/x509";
-import { getErrorMessage } from "#lib/errors.ts";
 import { identifyIssuer } from "./certificate.ts";
-import { unusableFileError } from "./reloading.ts";
+import { type CrlFile, parseEachList } from "./parse-revocations.ts";
 import { listSerialsUpTo } from "./serial-number.ts";
 import { type Issuer, toSigningOptions } from "./signing.ts";
 
@@ -14,17 +13,6 @@ const NODES_MAX = 10_000_000;
 const LIST_BYTES_MAX = 256 * 1024 * 1024;
 const CRL_NUMBER_OID = "2.5.29.20";
 const INTEGER_TAG = 2;
-
-export interface CrlFile {
-  readonly path: string;
-  /** PEM or DER. */
-  readonly content: Buffer;
-}
-
-/** Returns the serial numbers on a revocation list. @throws EnvironmentError if the file is not such a list. */
-export function parseRevokedSerials(list: CrlFile): ReadonlySet<bigint> {
-  return new Set(parseRevokedEntries(list).map(getSerial));
-}
 
 const getSerial = ({ serialNumber }: x509.X509CrlEntryParams): bigint => BigInt(`0x${serialNumber}`);
 
@@ -44,7 +32,8 @@ export async function createRevocationList(
   const added = certificates
     .flatMap(({ serialNumber }) => listSerialsUpTo(serialNumber))
     .map((serialNumber) => ({ serialNumber, revocationDate: now }));
-  const bySerial = Map.groupBy([...before.flatMap(parseRevokedEntries), ...added], getSerial);
+  const kept = before.flatMap((file) => parseEachList(file, parseRevokedEntries));
+  const bySerial = Map.groupBy([...kept, ...added], getSerial);
   const { name, keyId } = await identifyIssuer(issuer);
   const { rawData } = await x509.X509CrlGenerator.create({
     ...toSigningOptions(issuer.key),
@@ -72,17 +61,12 @@ function buildListNumber(now: Date): x509.Extension {
   return new x509.Extension(CRL_NUMBER_OID, false, Uint8Array.of(INTEGER_TAG, number.length, ...number));
 }
 
-function parseRevokedEntries({ path, content }: CrlFile): readonly x509.X509CrlEntryParams[] {
+function parseRevokedEntries(der: Buffer): readonly x509.X509CrlEntryParams[] {
   const berOptions = { maxNodes: NODES_MAX, maxContentLength: LIST_BYTES_MAX };
-  try {
-    const { entries } = new x509.X509Crl(content, { berOptions });
-    return entries.map(({ serialNumber, revocationDate, extensions }) => ({
-      serialNumber,
-      revocationDate,
-      extensions,
-    }));
-  } catch (error) {
-    const problem = `expected a certificate revocation list (PEM or DER): ${getErrorMessage(error)}`;
-    throw unusableFileError(path, problem, error);
-  }
+  const { entries } = new x509.X509Crl(der, { berOptions });
+  return entries.map(({ serialNumber, revocationDate, extensions }) => ({
+    serialNumber,
+    revocationDate,
+    extensions,
+  }));
 }

@@ -5,21 +5,17 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { Logger } from "pino";
+import { parseRevokedSerials } from "./parse-revocations.ts";
 import { loadWithReload, type Reloading } from "./reloading.ts";
 
 /** This bound stops the walk through a circular chain. */
 const CHAIN_MAX = 16;
 
 /** Loads the revoked serial numbers. @throws EnvironmentError if the file is not a revocation list in PEM or DER. */
-export async function openRevocations(
-  crlFile: string,
-  logger: Logger,
-): Promise<Reloading<ReadonlySet<bigint>>> {
-  // The X.509 library is slow to load.
-  const { parseRevokedSerials: revokedSerials } = await import("./revocation-list.ts");
+export function openRevocations(crlFile: string, logger: Logger): Reloading<ReadonlySet<bigint>> {
   return loadWithReload(
     [crlFile],
-    ([content = Buffer.alloc(0)]) => revokedSerials({ path: crlFile, content }),
+    ([content = Buffer.alloc(0)]) => parseRevokedSerials({ path: crlFile, content }),
     logger,
   );
 }

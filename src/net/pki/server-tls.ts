@@ -34,7 +34,7 @@ export interface ServerTlsOptions {
  * Loads a server's TLS files, which are reloaded whenever they change.
  * @throws EnvironmentError naming the unreadable or unusable file.
  */
-export async function openServerTls(options: ServerTlsOptions, logger: Logger): Promise<ServerTls> {
+export function openServerTls(options: ServerTlsOptions, logger: Logger): ServerTls {
   const { files, trustedCaFile, protocol = DEFAULT_PROTOCOL } = options;
   const clientCertAuth = options.clientCertAuth === true || trustedCaFile !== undefined;
   const paths = [files.certFile, files.keyFile, ...(trustedCaFile === undefined ? [] : [trustedCaFile])];
@@ -53,7 +53,7 @@ export async function openServerTls(options: ServerTlsOptions, logger: Logger): 
     },
     logger,
   );
-  return { clientCertAuth, material, admit: await createAdmissionCheck(options, clientCertAuth, logger) };
+  return { clientCertAuth, material, admit: createAdmissionCheck(options, clientCertAuth, logger) };
 }
 
 /** Go trusts an intermediate CA by itself, but Node's server needs the chain up to the root. */
@@ -66,13 +66,13 @@ function warnIfRootMissing(path: string, pem: Buffer, logger: Logger): void {
   );
 }
 
-async function createAdmissionCheck(
+function createAdmissionCheck(
   { allowed, crlFile, checkRemoteHost: byAddress = false }: ServerTlsOptions,
   clientCertAuth: boolean,
   logger: Logger,
-): Promise<ServerTls["admit"]> {
+): ServerTls["admit"] {
   const checkName = allowed === undefined ? undefined : createNameCheck(allowed);
-  const revoked = crlFile === undefined ? undefined : await openRevocations(crlFile, logger);
+  const revoked = crlFile === undefined ? undefined : openRevocations(crlFile, logger);
   if (!clientCertAuth || (checkName === undefined && revoked === undefined && !byAddress)) {
     return () => undefined;
   }

@@ -82,7 +82,7 @@ export async function openTlsSide(
   const server =
     pair === undefined
       ? undefined
-      : await openServerTls(
+      : openServerTls(
           {
             files: pair,
             trustedCaFile,

@@ -26,7 +26,6 @@ const AT_START = [
   // An agent uses these two only in the short-lived process of a job.
   "src/agent/backup/jobs/job-table.ts",
   "src/agent/backup/backup-store.ts",
-  "src/net/pki/revocation.ts",
   "src/net/pki/self-signed.ts",
   "src/net/web/assets.ts",
 ];

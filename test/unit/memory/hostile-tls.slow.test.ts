@@ -15,7 +15,7 @@ const CLIENT = { rejectUnauthorized: false };
 
 async function serve(hardBytes: number) {
   const budget = new MemoryBudget({ softBytes: hardBytes, hardBytes, sizes: SIZES }, silentLogger);
-  const tls = await openServerTls(
+  const tls = openServerTls(
     { files: makeAuthority().issue("service"), trustedCaFile: undefined },
     silentLogger,
   );

@@ -139,7 +139,7 @@ test("over TLS, gRPC and plain HTTP share a listener, and the certificate identi
   const own = authority.issue("server", 2, "IP:127.0.0.1,DNS:server.test");
   const root = authority.issue("root");
   const files = { certFile: own.certFile, keyFile: own.keyFile };
-  const tls = await openServerTls({ files, trustedCaFile: authority.caFile }, silentLogger);
+  const tls = openServerTls({ files, trustedCaFile: authority.caFile }, silentLogger);
   const { server } = await serve({ methods: WHO, fallback: describe });
   const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },

@@ -390,7 +390,7 @@ describe("shutdown", () => {
 describe("over TLS (needs openssl)", () => {
   test("ALPN selects HTTP/2 only for a client that does not offer HTTP/1.1", async () => {
     const authority = makeAuthority();
-    const tls = await openServerTls(
+    const tls = openServerTls(
       { files: authority.issue("one"), trustedCaFile: undefined },
       createLogger("error", () => undefined),
     );
@@ -419,7 +419,7 @@ describe("over TLS (needs openssl)", () => {
     const authority = makeAuthority();
     const otherCa = makeAuthority();
     const files = authority.issue("server");
-    const tls = await openServerTls(
+    const tls = openServerTls(
       { files, trustedCaFile: authority.caFile },
       createLogger("error", () => undefined),
     );

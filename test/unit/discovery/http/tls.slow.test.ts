@@ -10,12 +10,10 @@ import type { ServerTls } from "#net/pki/tls.ts";
 import { type Issued, makeAuthority, type TestAuthority } from "#test/support/certificates.ts";
 import { openServer, type ServerHarness } from "./socket.ts";
 
-async function open(
-  files: Issued & { readonly trustedCaFile?: string },
-): Promise<{ tls: ServerTls; lines: string[] }> {
+function open(files: Issued & { readonly trustedCaFile?: string }): { tls: ServerTls; lines: string[] } {
   const lines: string[] = [];
   const logger = createLogger("info", (line) => lines.push(line));
-  return { tls: await openServerTls({ files, trustedCaFile: files.trustedCaFile }, logger), lines };
+  return { tls: openServerTls({ files, trustedCaFile: files.trustedCaFile }, logger), lines };
 }
 
 /** Opens a new connection, and returns the common name of the server's certificate. */
@@ -28,7 +26,7 @@ async function fetchCommonName(harness: ServerHarness, authority: TestAuthority)
 describe("with certificates (needs openssl)", () => {
   test("the service serves HTTPS and returns https discovery URLs", async () => {
     const authority = makeAuthority();
-    const { tls } = await open(authority.issue("one"));
+    const { tls } = open(authority.issue("one"));
     const harness = await openServer({}, { tls });
     const wire = await harness.connect({ ca: readFileSync(authority.caFile) });
     wire.write("GET /new HTTP/1.1\r\nHost: d.test:8087\r\n\r\n");
@@ -42,7 +40,7 @@ describe("with certificates (needs openssl)", () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const two = authority.issue("two");
-    const { tls, lines } = await open(one);
+    const { tls, lines } = open(one);
     const harness = await openServer({}, { tls });
     const old = await harness.connect({ ca: readFileSync(authority.caFile) });
     expect(await fetchCommonName(harness, authority)).toBe("one");
@@ -72,7 +70,7 @@ describe("with certificates (needs openssl)", () => {
     symlinkSync("data-one", at("..data"));
     symlinkSync("..data/tls.crt", at("tls.crt"));
     symlinkSync("..data/tls.key", at("tls.key"));
-    const { tls } = await open({ certFile: at("tls.crt"), keyFile: at("tls.key") });
+    const { tls } = open({ certFile: at("tls.crt"), keyFile: at("tls.key") });
     const harness = await openServer({}, { tls });
     expect(await fetchCommonName(harness, authority)).toBe("one");
     symlinkSync("data-two", at("..data.new"));
@@ -83,7 +81,7 @@ describe("with certificates (needs openssl)", () => {
   test("a missing or invalid certificate file leaves the old certificate in use", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
-    const { tls, lines } = await open(one);
+    const { tls, lines } = open(one);
     const harness = await openServer({}, { tls });
     renameSync(one.certFile, `${one.certFile}.away`);
     expect(await fetchCommonName(harness, authority)).toBe("one");
@@ -95,7 +93,7 @@ describe("with certificates (needs openssl)", () => {
   test("--client-cert-auth accepts only clients with a certificate from the trusted CA", async () => {
     const authority = makeAuthority();
     const otherCa = makeAuthority();
-    const { tls } = await open({ ...authority.issue("server"), trustedCaFile: authority.caFile });
+    const { tls } = open({ ...authority.issue("server"), trustedCaFile: authority.caFile });
     const harness = await openServer({}, { tls });
     const requestAs = async (issued: Issued | undefined): Promise<string> => {
       const own =
@@ -113,7 +111,7 @@ describe("with certificates (needs openssl)", () => {
 
   test("plain HTTP on the TLS port closes only that connection", async () => {
     const authority = makeAuthority();
-    const { tls } = await open(authority.issue("one"));
+    const { tls } = open(authority.issue("one"));
     const harness = await openServer({}, { tls });
     const plain = await harness.connect();
     plain.write("GET /version HTTP/1.1\r\nHost: q\r\n\r\n");
@@ -121,47 +119,45 @@ describe("with certificates (needs openssl)", () => {
     expect(await fetchCommonName(harness, authority)).toBe("one");
   });
 
-  test("a certificate and a key that do not match are rejected at the start", async () => {
+  test("a certificate and a key that do not match are rejected at the start", () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
     const two = authority.issue("two");
-    await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(EnvironmentError);
-    await expect(open({ certFile: one.certFile, keyFile: two.keyFile })).rejects.toThrow(
+    expect(() => open({ certFile: one.certFile, keyFile: two.keyFile })).toThrow(EnvironmentError);
+    expect(() => open({ certFile: one.certFile, keyFile: two.keyFile })).toThrow(
       /two\.key: the key does not match the certificate in \S+one\.pem/,
     );
   });
 
-  test("an empty certificate, key or CA file is rejected at the start", async () => {
+  test("an empty certificate, key or CA file is rejected at the start", () => {
     const { issue, folder } = makeAuthority();
     const one = issue("one");
     const empty = join(folder, "empty.pem");
     writeFileSync(empty, "");
-    await expect(open({ ...one, certFile: empty })).rejects.toThrow(/empty\.pem: expected a PEM certificate/);
-    await expect(open({ ...one, keyFile: empty })).rejects.toThrow(/empty\.pem: expected a PEM private key/);
-    await expect(open({ ...one, trustedCaFile: empty })).rejects.toThrow(
-      /empty\.pem: expected a PEM certificate/,
-    );
+    expect(() => open({ ...one, certFile: empty })).toThrow(/empty\.pem: expected a PEM certificate/);
+    expect(() => open({ ...one, keyFile: empty })).toThrow(/empty\.pem: expected a PEM private key/);
+    expect(() => open({ ...one, trustedCaFile: empty })).toThrow(/empty\.pem: expected a PEM certificate/);
   });
 
   test("a certificate file that is empty during a rewrite leaves the old certificate in use", async () => {
     const authority = makeAuthority();
     const one = authority.issue("one");
-    const { tls, lines } = await open(one);
+    const { tls, lines } = open(one);
     const harness = await openServer({}, { tls });
     writeFileSync(one.certFile, "");
     expect(await fetchCommonName(harness, authority)).toBe("one");
     expect(lines.join("")).toContain("the old ones stay in use");
   });
 
-  test("an expired certificate is loaded, and the log says that it has expired", async () => {
+  test("an expired certificate is loaded, and the log says that it has expired", () => {
     const authority = makeAuthority();
-    const { lines } = await open(authority.issue("late", -1));
+    const { lines } = open(authority.issue("late", -1));
     expect(lines.join("")).toMatch(/the certificate has expired or is not yet valid.*"not-after":"\d{4}-/);
   });
 });
 
-test("the error for a missing certificate file names the file", async () => {
-  await expect(open({ certFile: "/nowhere/cert.pem", keyFile: "/nowhere/key.pem" })).rejects.toThrow(
+test("the error for a missing certificate file names the file", () => {
+  expect(() => open({ certFile: "/nowhere/cert.pem", keyFile: "/nowhere/key.pem" })).toThrow(
     "cannot read a certificate file: ENOENT: no such file or directory, open '/nowhere/cert.pem'",
   );
 });

@@ -10,6 +10,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +28,8 @@ import {
 } from "#net/pki/authority.ts";
 import type { KeyPairFiles } from "#net/pki/key-pair.ts";
 import { readCertificates } from "#net/pki/key-pair.ts";
-import { createRevocationList, parseRevokedSerials } from "#net/pki/revocation-list.ts";
+import { parseRevokedSerials } from "#net/pki/parse-revocations.ts";
+import { createRevocationList } from "#net/pki/revocation-list.ts";
 import { requireOpenssl } from "#test/support/certificates.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -188,7 +190,20 @@ test("a revocation list can exceed the library's default limit of 10,000 ASN.1 v
     serialNumber: (0x1000 + at).toString(16),
   }));
   const { pem } = await createRevocationList(authority, certificates, NOW, []);
-  expect(parseRevokedSerials({ path: "crl.pem", content: Buffer.from(pem) }).size).toBe(1500);
+  const before = { path: "crl.pem", content: Buffer.from(pem) };
+  expect(parseRevokedSerials(before).size).toBe(1500);
+  const { der } = await createRevocationList(authority, [{ serialNumber: "01" }], NOW, [before]);
+  expect(parseRevokedSerials({ path: "crl.der", content: Buffer.from(der) }).size).toBe(1501);
+});
+
+test("a new revocation list keeps the entries of every list in the old file", async () => {
+  const authority = await authorityIn(emptyFolder());
+  const one = await createRevocationList(authority, [{ serialNumber: "01" }], NOW, []);
+  const two = await createRevocationList(authority, [{ serialNumber: "02" }], NOW, []);
+  writeFileSync(authority.crlFile, one.pem + two.pem);
+  await revoke(authority, [], NOW);
+  const { crlFile: path } = authority;
+  expect([...parseRevokedSerials({ path, content: readFileSync(path) })]).toEqual([1n, 2n]);
 });
 
 test("revoking a certificate also revokes the ones that it was renewed from", async () => {

@@ -323,10 +323,7 @@ describe("a listener with TLS (needs openssl)", () => {
   }> {
     const authority = makeAuthority();
     const trustedCaFile = more.mutual === true ? authority.caFile : undefined;
-    const tls = await openServerTls(
-      { files: authority.issue("listener"), trustedCaFile, ...more },
-      silentLogger,
-    );
+    const tls = openServerTls({ files: authority.issue("listener"), trustedCaFile, ...more }, silentLogger);
     const listener = await openListener({ tls, plain: false, ...options });
     return { listener, authority, ca: readFileSync(authority.caFile) };
   }

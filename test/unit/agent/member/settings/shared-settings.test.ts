@@ -9,7 +9,7 @@ import { writeRevocationFile } from "#agent/tls/revocation-file.ts";
 import { formatJoinUrl } from "#discovery-api/client/signed/join-url.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { type Environment, parseFlags } from "#lib/flags/parse.ts";
-import { parseRevokedSerials } from "#net/pki/revocation-list.ts";
+import { parseRevokedSerials } from "#net/pki/parse-revocations.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 
 const JOIN_URL = formatJoinUrl("http://service", new TokenKey());
