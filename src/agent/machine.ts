@@ -137,6 +137,8 @@ export interface Disk {
   readState(): AgentState;
   /** Writes the agent's state durably and atomically, with one rename. */
   writeState(state: AgentState): void;
+  /** Resolves once a small write has succeeded or failed. The agent keeps running meanwhile, even if the disk hangs. */
+  awaitResponse(): Promise<void>;
   /** Returns the free space of the data directory's file system, or 0 if it is unknown. Never throws. */
   getFreeBytes(): number;
   /**

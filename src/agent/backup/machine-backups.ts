@@ -23,7 +23,9 @@ const LISTING_KEPT_MS = 60_000;
 /** The schedule looks only at the newest backups. */
 const LISTED_MAX = 1000;
 
-type Local = Omit<AgentContext, "backups"> & { readonly store: Pick<StateStore, "current" | "remember"> };
+type Local = Omit<AgentContext, "backups"> & {
+  readonly store: Pick<StateStore, "current" | "rememberInBackground">;
+};
 type BackupOptions = BackupSettings & MemberIds;
 
 export class MachineBackups implements BackupKeeper {
@@ -75,7 +77,8 @@ export class MachineBackups implements BackupKeeper {
   async #run(worker: BackupWorker, options: BackupOptions, signal: AbortSignal): Promise<void> {
     const { clusterId, intervalMs } = options;
     const { machine, store, token, setFault } = this.#local;
-    if (machine.policy.declinesBackups) store.remember((state) => ({ ...state, backup: undefined }));
+    if (machine.policy.declinesBackups)
+      store.rememberInBackground((state) => ({ ...state, backup: undefined }));
     if (!machine.policy.takesBackups) return;
     const clock = machine.clock(signal);
     const onLastBackup = (lastAt: number | undefined): void => {
@@ -85,7 +88,7 @@ export class MachineBackups implements BackupKeeper {
         { lastAt, intervalMs },
         clock.date(),
       );
-      store.remember((state) => ({ ...state, backup: { clusterId, token: token.name, status } }));
+      store.rememberInBackground((state) => ({ ...state, backup: { clusterId, token: token.name, status } }));
     };
     // Store a due time now, so that backups become overdue even if the first listing hangs.
     onLastBackup(this.#recall(clusterId)?.status.lastAt);

@@ -153,6 +153,7 @@ export class StateStore {
   #current: AgentState;
   /** The JSON that is on the disk. It is undefined after a write that failed, whose effect is unknown. */
   #stored: string | undefined;
+  #isAwaitingDisk = false;
 
   /** @throws the errors of `Disk.readState`. */
   constructor(machine: Pick<Machine, "disk" | "logger">) {
@@ -180,6 +181,8 @@ export class StateStore {
    */
   remember(change: Change): void {
     const next = change(this.#current);
+    // Leave the changes from `rememberInBackground` to that method, because the disk may hang.
+    if (this.#isAwaitingDisk && this.#isCurrent(next)) return;
     const hasFailed = this.#stored === undefined;
     try {
       if (!this.#write(next)) return;
@@ -191,9 +194,30 @@ export class StateStore {
     this.#publish(next);
   }
 
+  /**
+   * Like `remember`, but it only stores the change once the disk has responded. Use this beside a running member,
+   * because a write to a disk that hangs would block the agent, which could then not hand over the leadership.
+   */
+  rememberInBackground(change: Change): void {
+    const next = change(this.#current);
+    if (!this.#isCurrent(next)) this.#publish(next);
+    if (this.#isAwaitingDisk || JSON.stringify(this.#current) === this.#stored) return;
+    void this.#storeAfterResponse();
+  }
+
+  async #storeAfterResponse(): Promise<void> {
+    this.#isAwaitingDisk = true;
+    await this.#machine.disk.awaitResponse();
+    this.#isAwaitingDisk = false;
+    this.remember((state) => state);
+  }
+
+  #isCurrent(state: AgentState): boolean {
+    return JSON.stringify(state) === JSON.stringify(this.#current);
+  }
+
   /** Writes the state if it differs from what is on the disk, and returns whether it did. */
   #write(next: AgentState): boolean {
-    if (next === this.#current && this.#stored !== undefined) return false;
     const text = JSON.stringify(next);
     if (text === this.#stored) return false;
     this.#stored = undefined;

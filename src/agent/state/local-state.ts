@@ -314,7 +314,8 @@ export class LocalState implements AgentContext {
     // earlier time.
     if (hasLeader(status) || stored.members.length === 0) this.#stored = { ...stored, members };
     const seen = { clusterId: stored.clusterId, memberId: stored.memberId, members };
-    if (hasLeader(status)) this.store.remember((state) => rememberMember(state, seen, this.token.report));
+    if (hasLeader(status))
+      this.store.rememberInBackground((state) => rememberMember(state, seen, this.token.report));
   }
 
   /**

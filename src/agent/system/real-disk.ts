@@ -11,7 +11,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { access, mkdir, mkdtemp, rename, rmdir } from "node:fs/promises";
+import { access, mkdir, mkdtemp, rename, rm, rmdir, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import type { Logger } from "pino";
 import type { TokenKey } from "#discovery-api/signed/token-key.ts";
@@ -120,6 +120,13 @@ export class MachineDisk implements Disk {
 
   writeState(state: AgentState): void {
     writeStateFile(this.#own.dataDir, state);
+  }
+
+  async awaitResponse(): Promise<void> {
+    const path = join(getAgentFolder(this.#own.dataDir), "write-probe");
+    // An error is a response too, and the write that follows reports it.
+    await writeFile(path, "probe", { mode: 0o600, flush: true }).catch(() => undefined);
+    await rm(path).catch(() => undefined);
   }
 
   getFreeBytes(): number {

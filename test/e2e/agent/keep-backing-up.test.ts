@@ -52,7 +52,7 @@ test("a member with users shows a failed backup until the next one is stored, wi
     lineage: () => undefined,
     setFault,
   } as AgentContext;
-  const store = { current: EMPTY_STATE, remember: () => undefined };
+  const store = { current: EMPTY_STATE, rememberInBackground: () => undefined };
   const agent = { ...local, backups: new MachineBackups({ ...local, store }) };
   const { clusterId, nodeId } = readMetadata(join(dataDir, "member/wal"));
   const ids = { clusterId: formatId(clusterId), memberId: formatId(nodeId) };

@@ -70,6 +70,11 @@ export class SimulatedDisk implements Disk {
     this.noteCommit();
   }
 
+  async awaitResponse(): Promise<void> {
+    await this.#process.sleep(1);
+    while (this.#host.has("onlyVotes")) await this.#process.sleep(500);
+  }
+
   /**
    * Records a recovery's commit. It counts once the agent can act on it: after a successful write, or after a restart.
    */

@@ -8,8 +8,13 @@ import { makeState } from "./rules/builders.ts";
 export function openStore(stored: Partial<AgentState> = {}) {
   const writeState = vi.fn<(state: AgentState) => void>();
   const warn = vi.fn<() => void>();
-  const machine = { disk: { readState: () => makeState(stored), writeState }, logger: { warn } };
+  const response = Promise.withResolvers<void>();
+  const awaitResponse = vi.fn<() => Promise<void>>(() => response.promise);
+  const machine = {
+    disk: { readState: () => makeState(stored), writeState, awaitResponse },
+    logger: { warn },
+  };
   const store = new StateStore(machine as unknown as Machine);
   store.onChange = vi.fn<() => void>();
-  return { store, writeState, warn };
+  return { store, writeState, warn, awaitResponse, respond: response.resolve };
 }

@@ -32,6 +32,18 @@ describe("the state store", () => {
     expect(writeState.mock.calls).toEqual([[NEXT], [makeState()]]);
   });
 
+  it("writes nothing in the background until the disk responds, and takes only one of Node's threads", async () => {
+    const { store, writeState, awaitResponse, respond } = openStore();
+    store.rememberInBackground(() => NEXT);
+    store.rememberInBackground((state) => ({ ...state }));
+    store.remember((state) => ({ ...state }));
+    expect(store.current).toEqual(NEXT);
+    expect(writeState).not.toHaveBeenCalled();
+    expect(awaitResponse).toHaveBeenCalledTimes(1);
+    respond();
+    await expect.poll(() => writeState.mock.calls).toEqual([[NEXT]]);
+  });
+
   it("keeps what it has learnt on a full disk, warns once, and stores it later", () => {
     const { store, writeState, warn } = openStore();
     writeState.mockImplementation(failToWrite);

@@ -1,7 +1,6 @@
 /** A leader whose disk hangs keeps its ports open, and etcd even goes on claiming to lead. */
 
 import { expect, test } from "vitest";
-import { readStateFile } from "#agent/member/data/state-file.ts";
 import { requireBoth } from "#test/support/lab/binaries.ts";
 import { eventually, SLOW_POLL_MS } from "#test/support/lab/eventually.ts";
 import { Fleet, fleetsNeed } from "#test/support/lab/fleet/fleet.ts";
@@ -29,12 +28,6 @@ test.for(selectPrograms("etcd 3.5", "quorate node"))(
     await fleet.etcdctl([await fleet.findLeader(hosts)], "move-leader", victimId);
     const spare = await fleet.boot({ flags: ["--replace-after=30s"] });
     await spare.program.waitForOutput(/no member is dead/);
-    // An agent blocks if it has to store its state on the hung disk, so it must have stored the founding by then.
-    await eventually("the agent has stored its cluster", () => {
-      const { member } = readStateFile(victim.dataDir);
-      const hasAllMembers = member?.members.every(({ clientUrls }) => clientUrls.length > 0);
-      return Promise.resolve(hasAllMembers ? member?.generation : undefined);
-    });
 
     await disk.freeze();
     // This write is what runs into the disk. It is never acknowledged, because the member that received it hangs.
