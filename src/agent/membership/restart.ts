@@ -71,7 +71,7 @@ export class Restart {
     if (first === undefined) return own === undefined ? { ...START, isUnlisted: true } : START;
     if (!first.members.some(({ id }) => id === data.memberId))
       return this.#decideBySurvey(first, data.memberId);
-    return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock());
+    return this.#decideAtNewAddress(isDry ? undefined : await this.#acquireLock(), data.memberId);
   }
 
   async #decideBySurvey(
@@ -87,10 +87,11 @@ export class Restart {
    * Decides whether the member may start at a new address. If it may, the lock is left to expire, so that a second copy
    * of the disk has to wait and sees this member running before it decides.
    */
-  async #decideAtNewAddress(lock: JoinLock | undefined): Promise<RestartDecision> {
+  async #decideAtNewAddress(lock: JoinLock | undefined, memberId: string): Promise<RestartDecision> {
     const before = await this.#survey();
     await this.#io.clock.sleep(POLL_MS);
-    const decision = decideRestart(this.#self, (await this.#survey(before)) ?? before);
+    // The member may have left while this machine waited for the lock.
+    const decision = await this.#decideBySurvey((await this.#survey(before)) ?? before, memberId);
     if (decision.type !== "start") await lock?.release();
     return decision;
   }

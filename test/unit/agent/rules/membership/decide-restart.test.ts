@@ -116,6 +116,35 @@ test.for([
   },
 );
 
+test("a moved member that leaves while its machine waits for the lock does not join again", async () => {
+  let members = MEMBERS;
+  const self = {
+    ...member(3, "new"),
+    size: 3,
+    replaceAfterMs: 1000,
+    data: OWN,
+    clusterId: "7",
+    rejoin: true,
+  };
+  const restart = new Restart(self, {
+    cluster: {
+      survey: () => Promise.resolve({ ...seen(members, ["1", "2"]), traffic: new Map() }),
+      hasLeft: () => Promise.resolve(true),
+      tryLock: () => Promise.resolve(undefined),
+    },
+    listMembers: () => Promise.resolve(MEMBERS),
+    isServing: () => Promise.resolve(false),
+    clock: {
+      now: () => 0,
+      sleep() {
+        members = MEMBERS.slice(0, 2);
+        return Promise.resolve();
+      },
+    },
+  });
+  expect(await restart.decide(true)).toMatchObject({ type: "reject", removal: "left" });
+});
+
 test("data that a signed token did not found is rejected only while other machines could found a cluster", () => {
   const state = (...registrations: ReportedMember[]) =>
     ({ descriptor: { foundUntil: 100 }, registrations }) as unknown as FoundingTokenState;
