@@ -40,11 +40,7 @@ export async function relayMessages(
   const destination = to.peerUrls.find(access.allowsPeer);
   if (source === undefined || destination === undefined) return;
   const tls = access.peerTls.options;
-  const headers = {
-    "X-Server-Version": ETCD_VERSION,
-    "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
-    "X-Etcd-Cluster-Id": clusterId,
-  };
+  const headers = createPeerHeaders(clusterId);
   const request = startRequest({
     target: must(parseDialTarget(source), () => `the member's own peer URL ${source} is invalid`),
     method: "GET",
@@ -75,6 +71,15 @@ export async function relayMessages(
     request.destroy();
     pool.close();
   }
+}
+
+/** Returns the headers without which a member rejects a Raft request. */
+export function createPeerHeaders(clusterId: string): Record<string, string> {
+  return {
+    "X-Server-Version": ETCD_VERSION,
+    "X-Min-Cluster-Version": MIN_CLUSTER_VERSION,
+    "X-Etcd-Cluster-Id": clusterId,
+  };
 }
 
 /**

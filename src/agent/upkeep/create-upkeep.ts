@@ -15,6 +15,7 @@ import { openClusterAccess } from "../member/cluster-access.ts";
 import { createOwnConnector } from "../member/own-connector.ts";
 import { PeerProbe } from "../member/peer-probe.ts";
 import { readCluster } from "../member/read-cluster.ts";
+import { requestTransfer } from "../member/request-transfer.ts";
 import type { AgentSettings } from "../member/settings/agent-settings.ts";
 import { EtcdCluster } from "../membership/etcd-cluster.ts";
 import { withClusterErrors } from "../membership/member-link.ts";
@@ -36,6 +37,7 @@ export function createUpkeep(settings: AgentSettings): Upkeep {
       checkHealing: (location) => checkHealing(settings, context.askAgent, location, signal),
       backUp: (identity) => keepBackingUp(settings, context, identity, signal),
       openMaintenance: (identity) => openMaintenance(settings, identity, signal),
+      requestTransfer: (identity, targetId) => requestTransfer(settings.member, identity, targetId, signal),
       random: Math.random,
     };
     return runUpkeep(context, io, signal);

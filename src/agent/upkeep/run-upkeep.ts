@@ -1,5 +1,5 @@
 /**
- * The background tasks of a running member: its promotion, its database space, and the cluster's reports and backups.
+ * The background tasks of a running member: its promotion, its leadership, its database space, and the cluster's reports and backups.
  * All time and I/O come from the context and `UpkeepIo`, so the simulator runs this code unchanged.
  */
 
@@ -29,6 +29,7 @@ import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
 import { createWaitLog } from "../rules/wait-log.ts";
 import type { AgentContext } from "../state/agent-context.ts";
 import { withConnection } from "../system/abort.ts";
+import { handOverWhenStuck } from "./hand-over-when-stuck.ts";
 import { type FaultListener, keepReporting } from "./keep-reporting.ts";
 import { MemberChecker } from "./member-checker.ts";
 import { type Maintenance, SpaceKeeper } from "./space-keeper.ts";
@@ -52,6 +53,8 @@ export interface UpkeepIo {
   checkHealing(location: ClusterLocation): Promise<void>;
   backUp(identity: MemberIds): Promise<void>;
   openMaintenance(identity: MemberIds): Maintenance;
+  /** Asks this machine's member to make another voter the leader. It needs neither a login nor the member's database. */
+  requestTransfer(identity: MemberIds, targetId: string): Promise<void>;
   /** Returns a random number from 0 up to, but not including, 1. */
   random(): number;
 }
@@ -120,6 +123,14 @@ class UpkeepRun {
         this.#retry("promote this member", () => this.#promote(started)),
         this.#retry("take backups", () => io.backUp(identity)),
         this.#retry("keep room in the database", () => this.#keepSpace(started)),
+        this.#retry("watch for a stuck leader", () =>
+          handOverWhenStuck(
+            this.#context,
+            identity.memberId,
+            (id) => io.requestTransfer(identity, id),
+            this.#signal,
+          ),
+        ),
         this.#retry("watch a new learner", () =>
           removeStalledLearners(this.#context, identity, this.#signal),
         ),

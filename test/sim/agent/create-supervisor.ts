@@ -75,7 +75,7 @@ function createUpkeepIo(host: Host, process: Process, context: AgentContext, sig
     readCluster() {
       if (host.has("noReporter"))
         return Promise.reject(new EnvironmentError("unavailable", "no reporter runs"));
-      const isAble = member?.takesPart && member.isReady && !member.isDefragmenting && !host.has("onlyVotes");
+      const isAble = member?.takesPart && member.isReady && !member.isDefragmenting && !member.isStuck;
       const leader = isAble ? member.leader : undefined;
       if (!leader?.confirm()) return Promise.reject(new EnvironmentError("cluster_unavailable", "no leader"));
       const { cluster, last } = leader.data;
@@ -94,6 +94,11 @@ function createUpkeepIo(host: Host, process: Process, context: AgentContext, sig
     checkHealing: () => Promise.resolve(),
     backUp: () => keepBackingUp(host, process, context, signal),
     openMaintenance: () => openMaintenance(host, process, signal),
+    async requestTransfer(_, targetId) {
+      await process.sleep(world.random.between(1, 30), signal);
+      if (world.shouldInject("lostCall", 200)) throw new EnvironmentError("peer_unreachable", "no response");
+      member?.requestTransfer(targetId);
+    },
     random: () => world.random.below(1000) / 1000,
   };
 }

@@ -148,6 +148,19 @@ const ACTIONS: Readonly<Record<(typeof EVENTS)[number], (context: FaultContext) 
   lagging: causeCondition("lagging"),
   hangs: causeSickness("hangs"),
   onlyVotes: causeSickness("onlyVotes"),
+  leaderStuck({ world, leftMs }) {
+    for (const { host } of world.leaders) {
+      host.note("suffers: onlyVotes");
+      host.conditions.add("onlyVotes");
+      world.time.after(leftMs, () => host.conditions.delete("onlyVotes"));
+    }
+  },
+  overloaded({ world, leftMs }) {
+    for (const { conditions } of world.hosts) {
+      conditions.add("overloaded");
+      world.time.after(leftMs, () => conditions.delete("overloaded"));
+    }
+  },
   // Certificates that were issued together expire together.
   unreadable: causeCondition("unreadable", true),
   crashLoop: causeCondition("crashLoop"),

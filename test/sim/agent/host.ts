@@ -24,13 +24,15 @@ import type { World } from "./world.ts";
  * `needsSnapshot`: it gets no entries, but a little more of a snapshot in each round in which the leader can dial it.
  * `missesPublish`: as a new member, it lists its client URLs but does not serve, like an etcd that waits for its timeout.
  * `hangs`: it neither sends nor receives, but its ports answer, and it goes on claiming its last role.
- * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing.
+ * `onlyVotes`: it votes and stores entries, but applies none, and so serves nothing. If it leads, it keeps leading.
+ * `overloaded`: it serves nothing while it leads.
  * `watchFails`: a chain cannot connect to the member. `chainCrashes`: a chain dies before it stores its next piece.
  */
 export type Condition =
   | "lagging"
   | "hangs"
   | "onlyVotes"
+  | "overloaded"
   | "unreadable"
   | "expired"
   | "crashLoop"

@@ -21,7 +21,7 @@ const MILD: readonly Fault[] = [
   "leave",
   "spare",
 ];
-/** The faults that may join a rollback or a series of crashes. They raise the term, and add backups. */
+/** The faults that may join a prelude. They raise the term, and add backups. */
 const PRELUDE: readonly Fault[] = ["memberKilled", "backupNow", "chainKilled", "idle"];
 
 /**
@@ -108,12 +108,14 @@ function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: 
 }
 
 /**
- * A rollback and a series of crashes take longer than most clusters survive the other faults. So some runs begin with them,
- * and the other faults and the restores follow.
+ * A rollback, a series of crashes and a hand-over take longer than most clusters survive the other faults. So some runs
+ * begin with them, and the other faults and the restores follow.
  */
 function drawPrelude(seed: number, random: Random): { faults: Fault[]; forMs: number } | undefined {
   const others = PRELUDE.filter(() => random.chance(400));
   if (seed % 10 === 1) return { faults: ["rolledBack", ...others], forMs: random.pick([20_000, 60_000]) };
+  if (seed % 20 === 13)
+    return { faults: [random.pick(["leaderStuck", "overloaded"]), ...others], forMs: 90_000 };
   return seed % 20 === 9 ? { faults: ["keepsCrashing", ...others], forMs: 120_000 } : undefined;
 }
 

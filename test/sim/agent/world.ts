@@ -233,6 +233,7 @@ export class World {
     for (const host of this.hosts) {
       this.hasHadWrongClock ||= host.clockAheadMs !== 0;
       host.member?.tick();
+      host.member?.handOver.observe();
       checkNotHeldBack(host);
       if (host.member !== undefined) checkFence(host.member);
     }

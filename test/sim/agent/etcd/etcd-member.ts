@@ -4,6 +4,7 @@ import type { MemberProcess } from "#agent/machine.ts";
 import { comparePositions } from "#agent/rules/lineage.ts";
 import type { MemberExit, MemberStatus } from "#agent/rules/machine-status.ts";
 import { checkCommit } from "../checkers/acknowledged-is-kept.ts";
+import { HandOverChecker } from "../checkers/leader-hands-over.ts";
 import { checkKill } from "../checkers/no-report-stops.ts";
 import { checkServing } from "../checkers/one-cluster-serves.ts";
 import { checkAlarm } from "../checkers/space-is-kept-safely.ts";
@@ -45,6 +46,7 @@ export class EtcdMember implements MemberProcess {
   killDueAtMs: number | undefined;
   /** The peers to which its agent relays its messages. */
   readonly relayedPeers = new Set<EtcdMember>();
+  readonly handOver = new HandOverChecker(this);
   readonly #agent: Process;
   readonly #startedAtMs: number;
   readonly #onExit: (exit: MemberExit) => void;
@@ -92,12 +94,17 @@ export class EtcdMember implements MemberProcess {
     return this.isLeader && this.#isMajority([this, ...this.#listPeers()]);
   }
 
+  /** Whether it takes part in Raft, but its database does not keep up. */
+  get isStuck(): boolean {
+    return this.host.has("onlyVotes") || (this.host.has("overloaded") && this.leader === this);
+  }
+
   /** Whether it would answer a linearizable read, or has done so within an election timeout. */
   get serves(): boolean {
     const { host, data, id } = this;
     const isRecent = host.world.time.now - (data.cluster.servedAtMs.get(id) ?? 0) <= ELECTION_TIMEOUT_MS;
     const isVoter = listVoters(data.applied).some((voter) => voter.id === id);
-    const isSick = !this.takesPart || host.has("onlyVotes") || this.isDefragmenting;
+    const isSick = !this.takesPart || this.isStuck || this.isDefragmenting;
     return this.isReady && this.leader !== undefined && isRecent && isVoter && !isSick;
   }
 
@@ -268,6 +275,14 @@ export class EtcdMember implements MemberProcess {
     for (const each of votes) each.#follow(this, term);
     this.#append({});
     this.host.note(`leads ${data.cluster.id} in term ${term}`);
+  }
+
+  /** Like Raft, it reports no failure, and a follower passes the request on to its leader. */
+  requestTransfer(targetId: string): void {
+    const { leader } = this;
+    const target = leader?.isLeader ? leader.#listPeers().find(({ id }) => id === targetId) : undefined;
+    if (this.takesPart) target?.campaign(true);
+    this.handOver.checkRequest(targetId, leader === this && target?.isLeader === true);
   }
 
   /** A new member dials the peers in its --initial-cluster, which reject it once it has been removed. */

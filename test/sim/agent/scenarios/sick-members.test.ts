@@ -80,3 +80,61 @@ test(
     for (const { conditions } of world.hosts) conditions.delete("hangs");
   }),
 );
+
+test(
+  "a stuck leader hands over and leaves DNS, but is not replaced",
+  scenario(async ({ world, m1, wait, getLeader }, first) => {
+    world.addHost().powerOn();
+    m1.conditions.add("onlyVotes");
+    await wait(25);
+    expect(getLeader().host).not.toBe(m1);
+    const reported = world.service.report?.health?.members.find(({ id }) => id === m1.member?.id);
+    expect(reported).toMatchObject({ state: "unreachable", condition: "stuck" });
+    await wait(60);
+    expect(first.committed.removedIds).toEqual([]);
+    expect(world.states.counts["stuck leader handed over"]).toBe(1);
+    m1.conditions.delete("onlyVotes");
+  }),
+);
+
+test(
+  "an agent whose disk hangs stores another member's backup only afterwards, because the write would block it",
+  scenario(
+    async ({ m1, wait }) => {
+      const before = m1.volume.state;
+      m1.conditions.add("onlyVotes");
+      await wait(120);
+      expect((await m1.agent?.api.status())?.backup).not.toEqual(before.backup?.status);
+      expect(m1.volume.state).toBe(before);
+      m1.conditions.delete("onlyVotes");
+      await wait(1);
+      expect(m1.volume.state.backup).not.toEqual(before.backup);
+    },
+    { backupIntervalMs: 20_000 },
+  ),
+);
+
+test(
+  "a stuck leader keeps leading while the quorum depends on its vote",
+  scenario(async ({ m1, m3, wait, getLeader }) => {
+    m3.powerOff();
+    m1.conditions.add("onlyVotes");
+    await wait(60);
+    expect(getLeader().host).toBe(m1);
+    m3.powerOn();
+    await wait(20);
+    expect(getLeader().host).not.toBe(m1);
+    m1.conditions.delete("onlyVotes");
+  }),
+);
+
+test(
+  "the leadership comes to rest if the load stalls whichever member leads",
+  scenario(async ({ world, wait }) => {
+    for (const { conditions } of world.hosts) conditions.add("overloaded");
+    await wait(500);
+    expect(world.states.counts["stuck leader handed over"]).toBeGreaterThan(0);
+    expect(world.states.counts["stuck leader handed over"]).toBeLessThanOrEqual(3);
+    for (const { conditions } of world.hosts) conditions.delete("overloaded");
+  }),
+);

@@ -69,6 +69,7 @@ function start(service: FakeService, clusterId = "c1", lineage?: Lineage) {
       moveLeader: done,
       disarm: done,
     }),
+    requestTransfer: done,
     random: () => 0.5,
   };
   const stop = new AbortController();
