@@ -23,6 +23,7 @@ import { measureKubernetes } from "./subjects/kubernetes.ts";
 import { measureNew, measureNewOnAllCores } from "./subjects/new.ts";
 import { measureNode } from "./subjects/node.ts";
 import { measureOverload } from "./subjects/overload.ts";
+import { measureProxy } from "./subjects/proxy.ts";
 import { measureScaleOut } from "./subjects/scale-out.ts";
 import { measureStart } from "./subjects/start.ts";
 import { measureTokens } from "./subjects/tokens.ts";
@@ -66,6 +67,7 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
   "etcd-start": { heading: "The start of three real etcd members", measure: measureEtcdStart },
   footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },
   node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
+  proxy: { heading: "Writes through the proxy", measure: measureProxy },
   grpc: { heading: "The gRPC transport alone", measure: measureGrpc, load: "h2load" },
   v3: { heading: "The v3 API", measure: measureV3 },
   "v3/compaction": { heading: "The v3 API during a compaction", measure: measureCompaction },

@@ -4,6 +4,7 @@
 import { EnvironmentError } from "#lib/errors.ts";
 import { repeatBootstraps } from "./bootstraps.ts";
 import { fillObjects, runKubernetesLoad } from "./kubernetes.ts";
+import { writeThroughProxy } from "./proxy-writes.ts";
 import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
 import { compact, fill, keepAlive, type Load, type Method, runUnary, watch } from "./work.ts";
 
@@ -23,6 +24,7 @@ const LOADS = {
   fillObjects,
   kubernetes: runKubernetesLoad,
   bootstraps: repeatBootstraps,
+  proxyWrites: writeThroughProxy,
 };
 
 export type Loads = typeof LOADS;

@@ -63,7 +63,7 @@ export interface CompactionResult extends Result {
 }
 
 /** Records responses and, after the warm-up, their latencies. */
-class Meter {
+export class Meter {
   readonly #from: number;
   #until: number;
   #latencies: number[] = [];

@@ -60,6 +60,7 @@ export function listV3Kinds(
 
 export interface Node extends Running {
   readonly url: string;
+  readonly peerUrl: string;
   /** Restarts a stopped node with its existing data. */
   readonly restart: () => Promise<Node>;
 }
@@ -102,6 +103,14 @@ export async function startByToken(
   const url = `http://127.0.0.1:${await findFreePort()}`;
   const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
   return start(run, kind, { name, url, peerUrl }, ["--discovery", discoveryUrl]);
+}
+
+/** Starts a proxy for a cluster of one, and resolves when it forwards. */
+export async function startProxy(run: Run, kind: NodeKind, name: string, member: Node): Promise<Node> {
+  const url = `http://127.0.0.1:${await findFreePort()}`;
+  const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
+  const flags = ["--proxy", "on", "--initial-cluster", `member=${member.peerUrl}`];
+  return start(run, kind, { name, url, peerUrl }, flags);
 }
 
 /** Adds a learner to a cluster and starts it, without waiting for it. */
@@ -178,7 +187,7 @@ async function start(
   const args = [...kind.command, ...Object.entries(flags).flat(), ...bootstrap];
   const begin = async (): Promise<Node> => {
     const running = await run.processes.start("server", kind.program, args, () => isReady(url));
-    return { ...running, url, restart: begin };
+    return { ...running, url, peerUrl, restart: begin };
   };
   return begin();
 }
