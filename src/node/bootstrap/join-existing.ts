@@ -69,8 +69,8 @@ async function fetchMembers(urls: readonly string[], { client, logger }: Existin
   if (remote !== undefined) return remote;
   throw new RefusedError(
     "cluster_unreachable",
-    "cannot fetch cluster info from peer urls: could not retrieve cluster information from the " +
-      "given URLs",
+    "cannot fetch cluster info from peer urls: " +
+      "could not retrieve cluster information from the given URLs",
     {
       advice:
         `${urls.length === 0 ? "--initial-cluster lists no other members" : `none of ${urls.join(", ")} answers`}: --initial-cluster must list all members as \`etcdctl member add\` printed ` +
