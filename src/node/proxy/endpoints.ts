@@ -53,6 +53,8 @@ export class Endpoint {
 
 export class Endpoints {
   all: readonly Endpoint[] = [];
+  /** The order before `prefer` changed it. */
+  #shuffled: readonly Endpoint[] = [];
   readonly #options: EndpointsOptions;
 
   constructor(options: EndpointsOptions) {
@@ -77,7 +79,10 @@ export class Endpoints {
     if (this.all.includes(endpoint)) this.all = [endpoint, ...this.all.filter((each) => each !== endpoint)];
   }
 
-  /** Replaces the list, and keeps the state of the URLs that stay. Each proxy shuffles them, which spreads the load. */
+  /**
+   * Replaces the list, and keeps the state of the URLs that stay. Each proxy shuffles a new list, which spreads the load.
+   * It keeps that order, so that a client reads from the member that it has just written to.
+   */
   update(members: readonly Pick<Member, "peerUrls" | "clientUrls">[]): void {
     const { logger, random = Math.random } = this.#options;
     const found = new Map<string, Endpoint>();
@@ -95,7 +100,9 @@ export class Endpoints {
         found.set(url.text, endpoint);
       }
     }
-    this.all = shuffle([...found.values()], random);
+    const isSame = found.size === this.all.length && this.all.every(({ url }) => found.has(url.text));
+    if (!isSame) this.#shuffled = shuffle([...found.values()], random);
+    this.all = this.#shuffled;
     if (this.confirmed().length === 0) for (const endpoint of this.all) endpoint.retest();
   }
 }

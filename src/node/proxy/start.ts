@@ -74,7 +74,7 @@ export async function startProxy(config: NodeConfig, source: ClusterSource, logg
     known,
     source,
     file,
-    peers: new Peers({ tls: peerTls.options, timeoutMs, dialTimeoutMs, signal: stopping.signal }),
+    peers: new Peers({ tls: peerTls.options, timeoutMs, signal: stopping.signal }),
     endpoints: new Endpoints({ failureWaitMs: config.proxyFailureWaitMs, logger }),
     disconnect: (reason, url) => upstream.disconnect(reason, url),
     listeners: config.listenClientUrls,

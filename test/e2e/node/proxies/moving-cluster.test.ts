@@ -26,12 +26,6 @@ test.concurrent.for(selectRows<Row>([["http", etcd35]], [["https", etcd34]]))(
     const running = KINDS.map((kind) => site.addProxy(kind));
     const wasOff = site.addProxy("srv", "was-off-srv");
     const all = [...running, wasOff];
-    // This one can only hear of a change when it checks a connection.
-    const rare = must(
-      running.find(({ name }) => name === "static"),
-      () => "no static proxy",
-    );
-    rare.args = [...rare.args, "--proxy-refresh-interval=600000"];
     for (const proxy of all) await proxy.start();
     await awaitWrites("started", all);
     await wasOff.stop();

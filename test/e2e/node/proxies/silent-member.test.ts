@@ -7,8 +7,8 @@ import { callGateway } from "#test/support/lab/gateway.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Site } from "./site.ts";
 
-/** The proxy waits three seconds for a member. The rest is for a busy machine. */
-const DELAY_MS_MAX = 15_000;
+/** The proxy asks its members every five seconds, and waits three for an answer. The rest is for a busy machine. */
+const DELAY_MS_MAX = 25_000;
 
 interface Status {
   readonly header: { readonly member_id: string };
@@ -39,14 +39,12 @@ test.concurrent.for(["http", "https"] as const)(
     const [lab, etcd] = openLab(context, etcd35);
     const site = await Site.open(lab, etcd, scheme);
     const proxy = site.addProxy("static");
-    // A refresh would also notice the silence, so none may come to help.
-    proxy.args = [...proxy.args, "--proxy-refresh-interval=600000"];
     await proxy.start();
     const { writer } = proxy;
+    const [preferred] = await proxy.listEndpoints();
 
-    /** Each case has only one client, because one client's new connection would expose the member for all of them. */
+    /** Each case begins with the proxy back at the member that it prefers. */
     const expectPrompt = async (what: string, request: () => Promise<unknown>): Promise<void> => {
-      const [preferred] = await proxy.listEndpoints();
       const thaw = await freeze(site, preferred);
       const startedAt = performance.now();
       // A request that is stuck ends when its member wakes up.
@@ -58,6 +56,7 @@ test.concurrent.for(["http", "https"] as const)(
       console.info(`${what} took ${tookMs} ms`);
       context.expect.soft(tookMs, what).toBeLessThan(DELAY_MS_MAX);
       await waitUntilHealthy(site.members);
+      await context.expect.poll(async () => (await proxy.listEndpoints())[0]).toBe(preferred);
     };
 
     await expectPrompt("a write on a new gRPC connection", () =>
@@ -67,7 +66,8 @@ test.concurrent.for(["http", "https"] as const)(
       (await writer.request("/v2/keys/key", "PUT", "value=1")).status;
     await expectPrompt("a write on a new HTTP connection", async () => expect(await write()).toBe(201));
 
-    // The proxy now has an idle connection. It cannot repeat a write, because the member may still carry it out.
+    // This leaves an idle connection. The proxy cannot repeat the next write, because the member may still carry it out.
+    await write();
     await expectPrompt("a write on a kept HTTP connection, and its repetition", async () =>
       expect([await write(), await write()]).toEqual([502, 200]),
     );

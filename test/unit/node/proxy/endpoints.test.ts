@@ -30,12 +30,14 @@ const listAvailableUrls = (endpoints: Endpoints): string[] =>
 const get = (endpoints: Endpoints, at: number): Endpoint =>
   must(endpoints.all[at], () => `no endpoint ${at}`);
 
-test("the proxy shuffles its endpoints at each refresh", () => {
-  const numbers = [0.999, 0.999, 0, 0];
+test("the proxy shuffles its endpoints when they change, and otherwise returns to the same order", () => {
+  const numbers = [0.999, 0.999, 0];
   const endpoints = open({ random: () => numbers.shift() ?? 0 });
-  expect(listAvailableUrls(endpoints)).toEqual(M);
+  endpoints.prefer(get(endpoints, 2));
   endpoints.update(MEMBERS);
-  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
+  expect(listAvailableUrls(endpoints)).toEqual(M);
+  endpoints.update(MEMBERS.slice(1));
+  expect(listAvailableUrls(endpoints)).toEqual([M[2], M[1]]);
 });
 
 test("the proxy skips a failed endpoint until the failure wait ends, even if it refreshes", () => {

@@ -329,7 +329,7 @@ test("the proxy gives up on a silent member after --proxy-read-timeout", async (
 describe("with the clock stopped, the proxy", () => {
   beforeEach(() => stopClock("setTimeout", "clearTimeout", "setInterval", "clearInterval"));
 
-  /** A refresh in the middle of a test would change the order of the endpoints. */
+  /** A refresh could time out while a test advances the clock. */
   const RARELY = "--proxy-refresh-interval=3600000";
 
   async function send({ clientUrls: [url = ""] }: Proxy, path: string, body?: string): Promise<string> {
