@@ -42,10 +42,10 @@ export function adviseOnRefusal(
 ): string {
   if (source.readReport !== undefined)
     return `${CHECK_MEMBERS}; see \`quorate status\`; the proxy follows \`quorate recover\` by itself`;
-  const forget = file.exists ? `delete ${file.path} and ` : "";
+  const forget = file.exists ? `delete ${file.path}, ` : "";
   const restart =
     source.lookUpSrv === undefined
-      ? "run `quorate node --proxy=on --initial-cluster=NAME=PEER_URL,…` with the current members"
-      : "restart the proxy once the SRV records list the current members";
-  return `${CHECK_MEMBERS}; if the cluster has been replaced or has other members now, ${forget}${restart}`;
+      ? "as `quorate node --proxy=on --initial-cluster=NAME=PEER_URL,…`, with the current members and its other flags"
+      : "once the SRV records list the current members";
+  return `${CHECK_MEMBERS}; if the cluster has been replaced or has other members now, stop the proxy, ${forget}and start it again ${restart}`;
 }

@@ -25,6 +25,8 @@ export interface Survey {
   readonly saved: readonly PeerAnswer[];
   /** The answers of the peers that the SRV records list now, if the proxy uses DNS. */
   readonly listed?: readonly PeerAnswer[];
+  /** Whether a signed report has named the cluster. An agent never lets its member found the same cluster again. */
+  readonly isReported?: boolean;
   /** The peer URLs with an IP address in place of the host name, because DNS and a member may use either form. */
   readonly addresses?: ReadonlyMap<string, string>;
 }
@@ -34,7 +36,7 @@ export type Choice =
   | { readonly type: "refuse"; readonly problem: string };
 
 /** Chooses the cluster to forward to, or says why there is none. */
-export function chooseCluster({ clusterId, saved, listed = [], addresses }: Survey): Choice {
+export function chooseCluster({ clusterId, saved, listed = [], isReported, addresses }: Survey): Choice {
   const toAddress = (url: string): string => addresses?.get(url) ?? url;
   const savedAddresses = new Set(saved.map(({ url }) => toAddress(url)));
   // Records without a new peer may just be out of date, so they do not show that anybody has moved the cluster.
@@ -50,8 +52,17 @@ export function chooseCluster({ clusterId, saved, listed = [], addresses }: Surv
   const cluster =
     findCommonView([...saved, ...listed], clusterId) ??
     (hasMoved ? findUnanimous(listed, toAddress) : undefined);
-  return cluster === undefined
-    ? { type: "refuse", problem: `no member of this proxy's cluster ${formatId(clusterId)} answers: ${seen}` }
+  const own = `this proxy's cluster ${formatId(clusterId)}`;
+  if (cluster === undefined) return { type: "refuse", problem: `no member of ${own} answers: ${seen}` };
+  // A cluster shrinks by one member at a time. One that jumps to a single member may be a wiped founder, and following
+  // it would make the proxy forget the others.
+  const hasJumped = cluster.clusterId === clusterId && cluster.members.length === 1 && !isReported;
+  const ownAddresses = new Set(listPeerUrls(cluster).map(toAddress));
+  return hasJumped && [...savedAddresses].filter((each) => !ownAddresses.has(each)).length > 1
+    ? {
+        type: "refuse",
+        problem: `a member of ${own} runs without the others, and may have lost its data: ${seen}`,
+      }
     : { type: "follow", cluster };
 }
 
@@ -67,10 +78,13 @@ export function isConfirmed({ clusterId, saved }: Survey, asked: number): boolea
 }
 
 /** Returns the reason not to forward to the member that gave this answer, or undefined if it belongs to the cluster. */
-export function findMismatch(own: Cluster, answer: PeerAnswer): string | undefined {
+export function findMismatch(own: Cluster, answer: PeerAnswer, clientUrl: string): string | undefined {
   if (!isRunning(answer) || answer.cluster.clusterId !== own.clusterId) return describeAnswer(answer);
-  // The first member of a cluster that has grown gets the same ID again if it is wiped and founds a cluster of one. A
-  // cluster that has really shrunk is accepted at the next refresh, when no other member contradicts it.
+  // Another program may have taken over a client port that the member has given up.
+  if (!answer.cluster.members.some(({ clientUrls }) => clientUrls.includes(clientUrl)))
+    return `${answer.url} does not list the client URL ${clientUrl}`;
+  // The first member of a cluster that has grown gets the same ID again if it is wiped and founds a cluster of one. The
+  // next refresh finds out whether the cluster has really shrunk.
   const isAlone = answer.cluster.members.length === 1 && own.members.length > 1;
   return isAlone ? `${answer.url} runs without the other members` : undefined;
 }
@@ -80,7 +94,8 @@ type ToAddress = (url: string) => string;
 
 /** A founder that is wiped and started with its old flags has the old ID, but nobody has told it a client URL. */
 function isRunning(answer: PeerAnswer): answer is RunningPeer {
-  return answer.cluster?.members.some(({ clientUrls }) => clientUrls.length > 0) === true;
+  const members = answer.cluster?.members ?? [];
+  return members.some(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);
 }
 
 function listRunning(answers: readonly PeerAnswer[]): readonly RunningPeer[] {

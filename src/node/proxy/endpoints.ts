@@ -21,8 +21,9 @@ export class Endpoint {
   peerUrls: readonly string[] = [];
   /** Why the member's last answer at its peer URL did not confirm the cluster. */
   mismatch: string | undefined;
-  /** Why the last request failed, for as long as the endpoint is unavailable. */
+  /** Why the last request failed, until the failure wait ends or a connection succeeds. */
   failure: string | undefined;
+  isAvailable = true;
   readonly #options: EndpointsOptions;
   #timer: NodeJS.Timeout | undefined;
 
@@ -33,21 +34,34 @@ export class Endpoint {
 
   /** Marks the endpoint unavailable for `failureWaitMs`. */
   fail(error: unknown): void {
-    if (this.failure !== undefined) return;
+    if (!this.isAvailable) return;
     const { failureWaitMs, logger } = this.#options;
+    this.isAvailable = false;
     this.failure = `${this.url.text} failed (${getErrorMessage(error)})`;
     logger.info({ endpoint: this.url.text }, "marked endpoint unavailable");
-    this.#timer = setTimeout(() => this.retest(), clampTimerMs(failureWaitMs)).unref();
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.forgetFailure(), clampTimerMs(failureWaitMs)).unref();
   }
 
+  /** Lets requests try the endpoint again. It still counts as failed, so the proxy keeps saying why. */
   retest(): void {
-    if (this.failure === undefined) return;
-    clearTimeout(this.#timer);
-    this.failure = undefined;
+    if (this.isAvailable) return;
+    this.isAvailable = true;
     this.#options.logger.info(
       { endpoint: this.url.text },
       "marked endpoint available, to retest connectivity",
     );
+  }
+
+  forgetFailure(): void {
+    clearTimeout(this.#timer);
+    this.failure = undefined;
+    this.retest();
+  }
+
+  /** Whether it is known to work. */
+  get isConfirmed(): boolean {
+    return this.failure === undefined && this.mismatch === undefined;
   }
 }
 
@@ -61,16 +75,13 @@ export class Endpoints {
     this.#options = options;
   }
 
-  /** The endpoints that are known to work. */
   confirmed(): readonly Endpoint[] {
-    return this.all.filter(({ failure, mismatch }) => failure === undefined && mismatch === undefined);
+    return this.all.filter(({ isConfirmed }) => isConfirmed);
   }
 
-  /** The endpoints in the order to try. One with a mismatch comes last, because its member may be back by now. */
+  /** The endpoints in the order to try. The doubtful ones come last, because their members may be back by now. */
   available(): readonly Endpoint[] {
-    const doubtful = this.all.filter(
-      ({ failure, mismatch }) => failure === undefined && mismatch !== undefined,
-    );
+    const doubtful = this.all.filter(({ isAvailable, isConfirmed }) => isAvailable && !isConfirmed);
     return [...this.confirmed(), ...doubtful];
   }
 

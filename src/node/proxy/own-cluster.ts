@@ -76,7 +76,7 @@ export class OwnCluster {
    */
   async verify({ url, peerUrls }: Endpoint): Promise<void> {
     const checks = peerUrls.map(async (peerUrl) => {
-      const mismatch = this.#findMismatch(await this.#options.peers.ask(peerUrl));
+      const mismatch = this.#findMismatch(await this.#options.peers.ask(peerUrl), url);
       if (mismatch !== undefined) throw new Error(mismatch);
     });
     await Promise.any(checks).catch(({ errors }: AggregateError) => {
@@ -108,7 +108,7 @@ export class OwnCluster {
   async #refresh(): Promise<void> {
     const { source, peers } = this.#options;
     this.#followReport();
-    const choice = await peers.survey(this.#known, source.lookUpSrv);
+    const choice = await peers.survey(this.#known, source);
     if (this.#isClosed) return;
     this.#refusal = choice.type === "refuse" ? choice.problem : undefined;
     if (choice.type === "follow") await this.#follow(choice.cluster);
@@ -137,7 +137,7 @@ export class OwnCluster {
   }
 
   async #follow(cluster: Cluster): Promise<void> {
-    const { file, listeners, logger } = this.#options;
+    const { file, listeners, disconnect, logger } = this.#options;
     const { clusterId, members } = cluster;
     const peerUrls = listPeerUrls(cluster);
     this.#switchTo(clusterId);
@@ -146,6 +146,7 @@ export class OwnCluster {
     this.#known = { ...this.#known, clusterId, peerUrls };
     this.#cluster = cluster;
     this.#refusal = undefined;
+    const before = this.endpoints.all;
     // A learner rejects almost every request.
     const voters = members.filter(({ isLearner }) => !isLearner);
     this.endpoints.update(
@@ -154,6 +155,9 @@ export class OwnCluster {
         clientUrls: each.clientUrls.filter((url) => !isOwnUrl(url, listeners)),
       })),
     );
+    // A silent member that has been removed would keep its connections open forever.
+    for (const endpoint of before)
+      if (!this.endpoints.all.includes(endpoint)) disconnect("the member has left the cluster", endpoint.url);
     for (const url of this.#answers.keys()) if (!peerUrls.includes(url)) this.#answers.delete(url);
     this.#reviewEndpoints();
     this.#warnOfLocalUrls(cluster);
@@ -188,7 +192,7 @@ export class OwnCluster {
   #reviewEndpoints(): void {
     for (const endpoint of this.endpoints.all) {
       const answers = endpoint.peerUrls.flatMap((url) => this.#answers.get(url) ?? []);
-      const mismatches = answers.map((answer) => this.#findMismatch(answer));
+      const mismatches = answers.map((answer) => this.#findMismatch(answer, endpoint.url));
       const mismatch = mismatches.includes(undefined) ? undefined : mismatches[0];
       if (mismatch !== undefined && mismatch !== endpoint.mismatch && answers[0]?.cluster !== undefined)
         this.#options.logger.warn(
@@ -203,9 +207,9 @@ export class OwnCluster {
     }
   }
 
-  #findMismatch(answer: PeerAnswer): string | undefined {
+  #findMismatch(answer: PeerAnswer, { text }: DialTarget): string | undefined {
     if (this.#cluster === undefined) return MOVED;
-    return findMismatch(this.#cluster, answer);
+    return findMismatch(this.#cluster, answer, text);
   }
 
   #logState(): void {

@@ -6,6 +6,7 @@ import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
 import { resolveWithNameServers, resolveWithSystem } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
+import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import { getMembers } from "../peer/cluster-http.ts";
 import { type Choice, chooseCluster, isConfirmed, listPeerUrls, type PeerAnswer } from "./choose-cluster.ts";
 import type { KnownCluster } from "./cluster-file.ts";
@@ -46,19 +47,20 @@ export class Peers {
     return next;
   }
 
-  /**
-   * Asks all known peers at once and chooses a cluster. It turns to DNS only if that fails.
-   * @param lookUpSrv Returns the peer URLs in the SRV records.
-   */
-  async survey(known: KnownCluster, lookUpSrv?: () => Promise<readonly string[]>): Promise<Choice> {
+  /** Asks all known peers at once and chooses a cluster. It turns to DNS only if that fails. */
+  async survey(
+    known: KnownCluster,
+    { lookUpSrv, readReport }: Omit<ClusterSource, "findPeers">,
+  ): Promise<Choice> {
     const { clusterId } = known;
+    const isReported = readReport !== undefined;
     const saved = await this.#askUntilConfirmed(known);
-    const choice = chooseCluster({ clusterId, saved });
+    const choice = chooseCluster({ clusterId, isReported, saved });
     if (choice.type === "follow" && clusterId !== undefined) return choice;
 
     const addresses = new Map<string, string>();
     await addAddresses(addresses, saved);
-    const resolved = chooseCluster({ clusterId, saved, addresses });
+    const resolved = chooseCluster({ clusterId, isReported, saved, addresses });
     if (resolved.type === "follow" || lookUpSrv === undefined) return resolved;
 
     let urls: readonly string[];
@@ -71,7 +73,7 @@ export class Peers {
       urls.map(async (url) => saved.find((each) => each.url === url) ?? this.ask(url)),
     );
     await addAddresses(addresses, listed);
-    return chooseCluster({ clusterId, saved, listed, addresses });
+    return chooseCluster({ clusterId, isReported, saved, listed, addresses });
   }
 
   /** Stops waiting as soon as a majority agrees, so that a silent member does not delay the proxy. */

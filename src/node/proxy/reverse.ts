@@ -72,7 +72,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     for (let mayReuse = true; !signal.aborted; mayReuse = false) {
       const [first] = candidates;
       const connection: (Pick<Connection, "endpoint"> & Partial<Connection>) | undefined =
-        mayReuse && first !== undefined && upstream.hasIdle(first.url)
+        mayReuse && first?.isConfirmed === true && upstream.hasIdle(first.url)
           ? { endpoint: first }
           : await upstream.connect({ cluster, candidates, protocol: "http/1.1", onFailure });
       if (connection === undefined) break;

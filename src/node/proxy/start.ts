@@ -156,6 +156,15 @@ async function loadCluster(
       { "cluster-file": file.path },
       "discovery token ignored since the proxy has already been initialized; valid cluster file found",
     );
+  // An older proxy has saved the stray member alone if it has ever been captured, and nothing else shows that.
+  if (kept.clusterId === undefined && kept.peerUrls.length === 1)
+    logger.warn(
+      {
+        "peer-urls": kept.peerUrls,
+        hint: `if the cluster has more members, stop the proxy and delete ${file.path}`,
+      },
+      "the cluster file of an older proxy lists a single member, which may be a stray cluster",
+    );
   logger.info({ "peer-urls": kept.peerUrls, "cluster-file": file.path }, MSG.proxyStoredPeerUrls);
   return kept;
 }

@@ -86,15 +86,22 @@ function splice(client: Socket, member: Socket): void {
 
 /** Fails the client's waiting calls with a reason, and then makes it reconnect. */
 function refuse(client: Socket, message: string): void {
-  const session = performServerHandshake(client, { settings: { maxConcurrentStreams: 100 } });
+  // Node throws if one buffered chunk ends the session and another one follows, so join them.
+  if (client.readableLength > 0) client.unshift(client.read(client.readableLength));
+  const session = performServerHandshake(client, {
+    maxSessionMemory: 1,
+    settings: { maxConcurrentStreams: 100 },
+  });
   const headers = {
     ":status": 200,
     "content-type": "application/grpc",
     "grpc-status": Code.unavailable,
     "grpc-message": percentEncode(truncateMiddle(message, MESSAGE_LENGTH_MAX)),
   };
-  const timer = setTimeout(() => session.destroy(), REFUSAL_MS);
-  session.on("error", () => client.destroy()).once("close", () => clearTimeout(timer));
+  // A session that closes waits for the client to do the same, which it may never do.
+  const timer = setTimeout(() => client.destroy(), REFUSAL_MS);
+  client.once("close", () => clearTimeout(timer));
+  session.on("error", () => client.destroy());
   session.on("stream", (stream) => {
     stream.on("error", () => undefined).resume();
     if (!stream.closed) stream.respond(headers, { endStream: true });

@@ -80,6 +80,7 @@ export class Upstream {
       timer = setTimeout(() => void attemptNext(), ATTEMPT_DELAY_MS);
       try {
         const socket = await this.#open(endpoint, protocol, cluster);
+        endpoint.forgetFailure();
         if (isDone) return void socket.destroy();
         isDone = true;
         clearTimeout(timer);

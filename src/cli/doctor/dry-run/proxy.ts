@@ -48,7 +48,7 @@ export async function tryProxy(
   }
   if (known.peerUrls.length === 0) return undefined;
   const lookUpSrv = createSrvLookup(config);
-  const choice = await new Peers({ tls: tls.options, timeoutMs }).survey(known, lookUpSrv);
+  const choice = await new Peers({ tls: tls.options, timeoutMs }).survey(known, { lookUpSrv });
   if (choice.type === "refuse") return reportRefusal(choice.problem, adviseOnRefusal({ lookUpSrv }, file));
   const { clusterId, members } = choice.cluster;
   return {

@@ -7,7 +7,8 @@ import { openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { awaitWrites, KINDS, type ProxyMachine, type Row, Site } from "./site.ts";
 
-const ADVICE = /delete (\S+) and run `quorate (node --proxy=on --initial-cluster=)NAME=PEER_URL,…`/;
+const ADVICE =
+  /delete (\S+), and start it again as `quorate (node --proxy=on --initial-cluster=)NAME=PEER_URL,…`/;
 
 async function followAdvice(site: Site, proxy: ProxyMachine): Promise<void> {
   const refusal = await proxy.writer.awaitRefusals(/no member of this proxy's cluster \w+ answers.*delete /);

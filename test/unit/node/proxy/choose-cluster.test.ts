@@ -55,7 +55,8 @@ test.each([
   ["ignores a wiped founder, which has the same ID", "a=7/abc? b c", "", "refuse"],
   ["takes the member list of the majority", "a=7/abc b=7/bcd c=7/bcd", "", "7/bcd"],
   ["is not captured by a member that runs alone with the same ID", "a=7/a b=7/abc c", "", "7/abc"],
-  ["follows it when it has shrunk to one member", "a=7/a b c", "", "7/a"],
+  ["follows it when it has shrunk to one member", "a=7/a b", "", "7/a"],
+  ["refuses a member with its ID that has dropped two others at once", "a=7/a b c", "", "refuse"],
   ["finds it in DNS after all members were replaced", "a b c", "d=7/def e f", "7/def"],
   ["follows a restore under new names", "a b c", "d=9/def e=9/def f=9/def", "9/def"],
   ["follows a restore that keeps one machine", "a=9/ade b c", "a=9/ade d=9/ade e=9/ade", "9/ade"],
@@ -108,10 +109,24 @@ test("whatever the peers answer, a proxy changes its ID only for DNS, and only w
     .map((words) => words.join(" "));
   fc.assert(
     fc.property(answers, answers, (saved, listed) => {
-      expect(choose(7, saved)).toMatch(saved.includes("=7") ? /^7/ : /^refuse/);
-      expect(choose(7, saved, listed)).toMatch(`${saved}${listed}`.includes("=7") ? /^7/ : /^(?:refuse|8|9)/);
+      expect(choose(7, saved)).toMatch(saved.includes("=7") ? /^(?:7|refuse)/ : /^refuse/);
+      expect(choose(7, saved, listed)).toMatch(
+        `${saved}${listed}`.includes("=7") ? /^(?:7|refuse)/ : /^(?:refuse|8|9)/,
+      );
     }),
   );
+});
+
+test("a proxy follows a single member if a report has named its cluster", () => {
+  const choice = chooseCluster({ clusterId: 7n, isReported: true, saved: parseAnswers("a=7/a b c") });
+  expect(choice.type).toBe("follow");
+});
+
+test("a proxy ignores an answer without peer URLs, because it would forget all others", () => {
+  const members = parseCluster("7/ab").members.map((each) => ({ ...each, peerUrls: [] }));
+  expect(
+    chooseCluster({ clusterId: 7n, saved: [{ url: "a", cluster: { clusterId: 7n, members } }] }).type,
+  ).toBe("refuse");
 });
 
 test("a refusal names both IDs, and what each peer has said", () => {
@@ -139,8 +154,11 @@ test.each([
   ["a=7/abd", undefined],
   ["a=9/abc", "a belongs to cluster 9"],
   ["a=7/abc?", "a is still waiting for its cluster"],
+  ["a=7/bc", "a does not list the client URL a-clients"],
   ["a=7/a", "a runs without the other members"],
   ["a", "the peer URL a does not answer (timeout)"],
 ])("the answer %s keeps a proxy of 7/abc from forwarding because: %s", (answer, expected) => {
-  expect(parseAnswers(answer).map((each) => findMismatch(parseCluster("7/abc"), each))).toEqual([expected]);
+  expect(parseAnswers(answer).map((each) => findMismatch(parseCluster("7/abc"), each, "a-clients"))).toEqual([
+    expected,
+  ]);
 });

@@ -55,13 +55,15 @@ test("the proxy skips a failed endpoint until the failure wait ends, even if it 
   expect(lines).toEqual(["marked endpoint unavailable", "marked endpoint available, to retest connectivity"]);
 });
 
-test("a refresh ends the failure wait if no endpoint is left", () => {
+test("if no endpoint is left, a refresh lets requests try them again, but does not confirm them", () => {
   const endpoints = open();
   for (const endpoint of endpoints.all) endpoint.fail("reset");
   expect(listAvailableUrls(endpoints)).toEqual([]);
   endpoints.update(MEMBERS);
   expect(listAvailableUrls(endpoints)).toEqual(M);
-  expect(vi.getTimerCount()).toBe(0);
+  expect(endpoints.confirmed()).toEqual([]);
+  get(endpoints, 1).forgetFailure();
+  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[0], M[2]]);
 });
 
 test("the proxy tries a preferred endpoint first, and one with a mismatch last", () => {

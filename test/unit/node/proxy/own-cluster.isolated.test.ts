@@ -134,7 +134,7 @@ test("established connections stay if no other member could take their clients",
 
 test("a proxy follows the replacement of all members, and leaves out a learner", async () => {
   run(7n, [1, 2, 3]);
-  const { listConfirmed, saved } = await open();
+  const { listConfirmed, saved, disconnected } = await open();
   run(7n, [1, 2, 3, 4], 4);
   await vi.advanceTimersByTimeAsync(5000);
   expect(listConfirmed()).toEqual([1, 2, 3]);
@@ -143,6 +143,11 @@ test("a proxy follows the replacement of all members, and leaves out a learner",
   await vi.advanceTimersByTimeAsync(5000);
   expect(listConfirmed()).toEqual([4, 5, 6]);
   expect(saved.at(-1)?.peerUrls).toEqual([4, 5, 6].map(toPeerUrl));
+  disconnected.length = 0;
+  run(7n, [5, 6]);
+  freeze(4);
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(disconnected).toEqual([toClientUrl(4)]);
 });
 
 test("a proxy without its cluster says why once, keeps its members, and asks every second", async () => {
@@ -155,7 +160,9 @@ test("a proxy without its cluster says why once, keeps its members, and asks eve
   expect(cluster.endpoints.available()).toHaveLength(3);
   expect(cluster.explain()).toEqual({
     problem: expect.stringMatching(/cluster 7 answers: .*only member of cluster 9/),
-    advice: expect.stringContaining("delete /data/proxy/cluster and run `quorate node --proxy=on"),
+    advice: expect.stringContaining(
+      "delete /data/proxy/cluster, and start it again as `quorate node --proxy=on",
+    ),
   });
   expect(countLines("proxy is not forwarding requests")).toBe(1);
   run(7n, [1, 2, 3]);

@@ -140,7 +140,7 @@ test("a restarted proxy refuses another cluster at its peer URL, unless its file
     writeFileSync(join(dataDir, "proxy/cluster"), JSON.stringify({ PeerURLs: [member.url], ...saved }));
     return text(await start([member.url], [], dataDir, origin));
   };
-  const refusal = /cluster 7 answers: .* cluster cdf818194e3a8c32; .* delete \S+\/proxy\/cluster and/;
+  const refusal = /cluster 7 answers: .* cluster cdf818194e3a8c32; .* delete \S+\/proxy\/cluster, and/;
   expect(await restart({ ClusterID: "7" })).toMatch(refusal);
   expect(await restart({ ClusterID: "7", Origin: "a" }, "a")).toMatch(refusal);
   expect(await restart({ ClusterID: "7", Origin: "a" })).toMatch(refusal);

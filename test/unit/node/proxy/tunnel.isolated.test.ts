@@ -66,6 +66,17 @@ test("without a member, a gRPC call waits, fails with the reason, and its connec
   expect(proxy.failed).toHaveLength(1);
 });
 
+test("the proxy closes a refused connection even if its client never does", async () => {
+  const { port } = await openProxy([]);
+  const client = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).resume();
+  onTestFinished(() => void client.destroy());
+  // An empty SETTINGS frame, and then pings until a write fails.
+  client.write(`${PREFACE}\0\0\0\x04\0\0\0\0\0`, "latin1");
+  const pings = setInterval(() => client.write("\0\0\x08\x06\0\0\0\0\u000012345678", "latin1"), 200);
+  onTestFinished(() => clearInterval(pings));
+  expect(await once(client, "error")).toMatchObject([{ code: expect.stringMatching(/EPIPE|ECONNRESET/) }]);
+});
+
 test("a read-only proxy closes an HTTP/2 connection", async () => {
   const readonly = await openProxy([await openHttp2Member()], { isReadonly: true });
   expect(await exchange(readonly.port, PREFACE)).toBe("");
