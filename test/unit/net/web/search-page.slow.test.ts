@@ -25,7 +25,7 @@ test.for([
   ["--storage-li", /^reference\/serve#:--storage-limit$/],
   ["QUORATE_TOKEN_TTL", /^reference\/serve#:--token-ttl$/],
   ["backup", /^cluster\/backup/],
-  ["proxies", /#why-extra-machines-become-proxies$/],
+  ["proxies", /^reference\/proxy$/],
   ["kuberntes", /kubernetes/],
   ["how do I add a member?", /^cluster\/by-hand#add-a-member$/],
   ["what is a front end", /^discovery\/how-it-works#:front-end$/],
