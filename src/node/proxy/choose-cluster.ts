@@ -114,13 +114,13 @@ function findCommonView(answers: readonly PeerAnswer[], clusterId: bigint): Clus
 
 /** Returns the cluster with the most answers, unless there is a tie, or it may be a member that has started alone. */
 function countVotes(answers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
-  const [first, second] = [...Map.groupBy(listRunning(answers), ({ cluster }) => cluster.clusterId)]
+  const [winner, runnerUp] = [...Map.groupBy(listRunning(answers), ({ cluster }) => cluster.clusterId)]
     .map(([clusterId, peers]) => ({ clusterId, votes: new Set(peers.map(({ url }) => toAddress(url))) }))
     .toSorted((a, b) => b.votes.size - a.votes.size);
-  if (first === undefined || first.votes.size === second?.votes.size) return undefined;
-  const cluster = findCommonView(answers, first.clusterId);
+  if (winner === undefined || winner.votes.size === runnerUp?.votes.size) return undefined;
+  const cluster = findCommonView(answers, winner.clusterId);
   if (cluster?.members.length !== 1) return cluster;
-  const own = new Set([...first.votes, ...listPeerUrls(cluster).map(toAddress)]);
+  const own = new Set([...winner.votes, ...listPeerUrls(cluster).map(toAddress)]);
   return answers.every(({ url }) => own.has(toAddress(url))) ? cluster : undefined;
 }
 

@@ -14,7 +14,7 @@ vi.mock("#node/peer/cluster-http.ts", () => ({ getMembers: vi.fn<typeof getMembe
 const toPeerUrl = (host: number): string => `http://10.0.0.${host}:2380`;
 const toClientUrl = (host: number): string => `http://10.0.0.${host}:2379`;
 
-/** What each peer URL answers. One that is missing refuses the connection. */
+/** The answer of each peer URL. A URL that is missing here refuses the connection. */
 const network = new Map<string, () => Promise<RemoteCluster>>();
 
 function run(clusterId: bigint, hosts: readonly number[], learner?: number): void {
