@@ -11,7 +11,7 @@ import { ARCHITECTURE } from "./package/files.ts";
 import { buildBaseLayer, buildLayer, type Layer, writeImage } from "./package/image.ts";
 import { assembleImageRoot, writePublicCas } from "./package/image-root.ts";
 import { getOfficialNode, unpackOfficialNode, unpackOfficialPrograms } from "./package/official-programs.ts";
-import { copyTestPrograms, findMissingTestProgram, prepareTestNode } from "./package/test-programs.ts";
+import { copyTestPrograms, listMissingTestPrograms, prepareTestNode } from "./package/test-programs.ts";
 import { assembleTree, TEST_SUFFIX } from "./package/tree.ts";
 import { runMain } from "./run-main.ts";
 
@@ -48,10 +48,12 @@ async function main(argv: readonly string[]): Promise<number> {
     throw new UsageError(`cannot package on ${process.platform}; use Linux, npm pack or the Dockerfile`);
   if (only !== "archive" && !existsSync("/etc/debian_version"))
     throw new UsageError("the .deb and the image need Debian or Ubuntu; use --only archive");
-  const missing = testBuild ? findMissingTestProgram() : undefined;
-  const noEtcdImage = `no image with etcd, because ${missing} is missing; to get it, install micromamba and run .ci/install`;
-  if (missing !== undefined && (only === "image" || only === "rootfs-etcd"))
-    throw new UsageError(noEtcdImage);
+  const missing = testBuild ? listMissingTestPrograms() : [];
+  const noEtcdImage = [
+    "a test build of the image quorate-etcd needs Debian's etcd and conda-forge's rclone; fetch what is missing, and try again:",
+    ...missing,
+  ].join("\n  ");
+  if (missing.length > 0 && (only === "image" || only === "rootfs-etcd")) throw new UsageError(noEtcdImage);
 
   process.umask(0o022);
   mkdirSync(output, { recursive: true });
@@ -94,7 +96,7 @@ async function main(argv: readonly string[]): Promise<number> {
       );
     const base = buildBaseLayer(tree, join(stage, "base"), compression);
     saveImage("quorate", base);
-    if (missing !== undefined) print(noEtcdImage);
+    if (missing.length > 0) print(noEtcdImage);
     else saveImage("quorate-etcd", base, buildLayer(await addPrograms(join(stage, "programs")), compression));
   }
   return 0;

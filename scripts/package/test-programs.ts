@@ -11,7 +11,7 @@ const { fetchUnofficialNode } = require("../setup/fetch-node.cjs") as { fetchUno
 const { withLock } = require("../setup/lock.cjs") as { withLock: (work: Fetch) => Promise<string> };
 const { exitWithError } = require("../setup/run.cjs") as { exitWithError: (error: unknown) => never };
 
-/** `.ci/install` creates these. */
+/** `.ci/install` creates these, as do the commands of `listMissingTestPrograms`. */
 const DEBIAN = join(root, ".cache/etcd-3.5/root");
 const CONDA = join(root, ".cache/conda");
 const RCLONE = join(CONDA, "bin/rclone");
@@ -34,9 +34,14 @@ export async function prepareTestNode(folder: string): Promise<string> {
   return folder;
 }
 
-/** Returns a path that `copyTestPrograms` needs but that does not exist, or undefined. */
-export function findMissingTestProgram(): string | undefined {
-  return [DEBIAN, RCLONE].find((path) => !existsSync(path));
+/** Returns the commands that fetch whatever `copyTestPrograms` still lacks. They work in the clone, without root. */
+export function listMissingTestPrograms(): readonly string[] {
+  const action = existsSync(join(CONDA, "conda-meta")) ? "install" : "create";
+  const commands = [
+    [DEBIAN, "sh scripts/fetch-etcd.sh"],
+    [RCLONE, `micromamba ${action} -y -p "$PWD/.cache/conda" --override-channels -c conda-forge rclone`],
+  ] as const;
+  return commands.filter(([path]) => !existsSync(path)).map(([, command]) => command);
 }
 
 /** Copies etcd, etcdctl, rclone and their licences to a file system whose root is `target`. */

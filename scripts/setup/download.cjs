@@ -1,11 +1,14 @@
 // Downloads a file, for the setup and for the release packages.
 "use strict";
+const http = require("node:http");
 
 /** A firewall may drop packets or let them trickle. A limit on the total time would also stop an ordinary slow line. */
 const PROGRESS_BYTES_MIN = 250_000;
 
 /** Resolves to the content. Gives up as soon as a period of `timeoutMs` passes with hardly any progress. */
 async function download(url, timeoutMs) {
+  // fetch ignores HTTPS_PROXY and NO_PROXY by default. An old Node lacks this function, and goes on without a proxy.
+  const restoreProxy = http.setGlobalProxyFromEnv?.();
   const controller = new AbortController();
   let recentBytes = 0;
   const timer = setInterval(() => {
@@ -29,6 +32,7 @@ async function download(url, timeoutMs) {
   } finally {
     clearInterval(timer);
     controller.abort();
+    restoreProxy?.();
   }
 }
 
