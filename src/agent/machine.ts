@@ -9,11 +9,11 @@ import type { ReportedMember } from "#discovery-api/signed/messages.ts";
 import type { Protection } from "#discovery-api/signed/protection.ts";
 import type { AutoCompaction } from "#etcd-core/config/v3-config.ts";
 import type { FoundedCluster } from "#etcd-core/members/founding.ts";
-import type { Problem } from "#lib/errors.ts";
 import type { AgentApi, PieceQuery } from "./rules/agent-api.ts";
 import type { AgentState, NonceMark } from "./rules/agent-state.ts";
 import type { BackupState, KeySummary, LeaseSummary, PrefixOrder } from "./rules/backups/restored-keys.ts";
 import type { Contact } from "./rules/contact.ts";
+import type { RevocationGap } from "./rules/etcd-releases.ts";
 import type {
   ClusterMembers,
   ListedBackup,
@@ -105,7 +105,7 @@ export interface MemberProgram {
    */
   findProxyVariable(peerUrl: string): string | undefined;
   /** Returns why this version of the program would accept a certificate that is in `--revoked`, if there is a reason. */
-  findRevocationGap(version: ProgramVersion | undefined): Problem | undefined;
+  findRevocationGap(version: ProgramVersion | undefined): RevocationGap | undefined;
   /** @throws EnvironmentError if the program cannot be run. */
   start(options: MemberStartOptions): Promise<MemberProcess>;
 }

@@ -43,18 +43,21 @@ export interface RevocationFacts {
   readonly admitsClientsAsPeers: boolean;
 }
 
+export interface RevocationGap extends Problem {
+  /** Whether the gap is gone once users are enabled, because a client without a certificate then needs a password. */
+  readonly closesWithUsers?: boolean;
+}
+
 /** Returns why a member would still accept a certificate that is in `--revoked`, if there is a reason. */
 export function findRevocationGap(
   facts: RevocationFacts,
   program: ProgramVersion | undefined,
-): Problem | undefined {
+): RevocationGap | undefined {
   const { client, peer } = facts.protection.remote ?? facts.protection;
   const explain = (reason: string, advice: string): Problem => ({
     problem: `--revoked has no effect, because ${reason}`,
     advice: `${advice}, and run \`quorate restart\``,
   });
-  if (client === "plain" || client === "tls")
-    return explain("the member accepts clients without a certificate", "require one on every client URL");
   // etcd serves its whole API at the peer port too.
   if (peer === "plain" || peer === "tls")
     return explain("the peer port serves callers without a certificate", "require one on every peer URL");
@@ -67,13 +70,19 @@ export function findRevocationGap(
     );
   if (facts.hasOwnList)
     return explain("the member has a --client-crl-file of your own", "use only one of the two settings");
-  if (!facts.hasHttpUrls || program?.isNode) return undefined;
-  const fixed = findFixedRelease(program?.own ?? "3.0.0", REVOKES_FOR_GRPC);
-  if (fixed === undefined) return undefined;
-  return explain(
-    `etcd before ${fixed} ignores it for gRPC if --listen-client-http-urls is set`,
-    `remove that flag or install etcd ${fixed} or later`,
-  );
+  const mayIgnoreList = facts.hasHttpUrls && !program?.isNode;
+  const fixed = mayIgnoreList ? findFixedRelease(program?.own ?? "3.0.0", REVOKES_FOR_GRPC) : undefined;
+  if (fixed !== undefined)
+    return explain(
+      `etcd before ${fixed} ignores it for gRPC if --listen-client-http-urls is set`,
+      `remove that flag or install etcd ${fixed} or later`,
+    );
+  if (client !== "plain" && client !== "tls") return undefined;
+  const reason = "the member accepts clients without a certificate, unless users are enabled";
+  return {
+    ...explain(reason, "enable users, or require a certificate on every client URL"),
+    closesWithUsers: true,
+  };
 }
 
 /**

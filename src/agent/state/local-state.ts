@@ -21,6 +21,7 @@ import {
 import { rewindPastDamaged } from "../rules/backups/restore-target.ts";
 import type { BackupState } from "../rules/backups/restored-keys.ts";
 import { listAgentAddresses, toContact } from "../rules/contact.ts";
+import type { RevocationGap } from "../rules/etcd-releases.ts";
 import { isReplaced } from "../rules/lineage.ts";
 import {
   type BackupListing,
@@ -71,7 +72,7 @@ export class LocalState implements AgentContext {
   readonly #signal: AbortSignal;
   readonly #faults = new Map<MachineFault["kind"], MachineFault>();
   #restarts = 0;
-  #warnings: readonly StartWarning[] = [];
+  #warnings: readonly (StartWarning & RevocationGap)[] = [];
   #stored: StoredData | undefined;
   #aside: readonly StoredData[] = [];
   #process: MemberProcess | undefined;
@@ -356,7 +357,7 @@ export class LocalState implements AgentContext {
       activity: this.restart === undefined ? this.activity : { type: "stopping" },
       failure: this.failures.current,
       crashes: this.failures.crashes,
-      warnings: this.#warnings,
+      warnings: this.#warnings.filter(({ closesWithUsers }) => !(closesWithUsers && this.#member?.hasUsers)),
       protection: this.machine.protection,
       data: data && { ...data, members: data.members.map((member) => this.addresses.withPort(member)) },
       aside: this.#aside.map((each) => toDataStatus(each, state)),

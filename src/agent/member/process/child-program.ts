@@ -5,13 +5,12 @@ import { createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { MemberProcess, MemberProgram, MemberStartOptions } from "#agent/machine.ts";
-import { findRevocationGap, type RevocationFacts } from "#agent/rules/etcd-releases.ts";
+import { findRevocationGap, type RevocationFacts, type RevocationGap } from "#agent/rules/etcd-releases.ts";
 import type { MemberExit } from "#agent/rules/machine-status.ts";
 import type { ProgramVersion } from "#agent/rules/membership/check-version.ts";
 import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
 import { removeProxyFolder } from "#etcd-core/data-dir/data-dir.ts";
 import { must } from "#lib/assert.ts";
-import type { Problem } from "#lib/errors.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import { chooseProxyLikeGo } from "#net/client/choose-proxy.ts";
 import { parseDialTarget } from "#net/client/dial-target.ts";
@@ -64,7 +63,7 @@ export class ChildProgram implements MemberProgram {
     return findProxyVariable(this.#command.etcd.memberSettings, peerUrl);
   }
 
-  findRevocationGap(version: ProgramVersion | undefined): Problem | undefined {
+  findRevocationGap(version: ProgramVersion | undefined): RevocationGap | undefined {
     return this.#command.settings.revoked.length === 0
       ? undefined
       : findRevocationGap(readRevocationFacts(this.#command), version);

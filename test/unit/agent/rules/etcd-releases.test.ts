@@ -55,6 +55,7 @@ test.for([
   [{ admitsClientsAsPeers: true }, "3.7.1", "the same CA"],
   [{ hasConfigFile: true }, "3.7.1", "--config-file"],
   [{ hasOwnList: true }, "3.7.1", "--client-crl-file"],
+  [{ hasOwnList: true, protection: { peer: "derived", client: "plain" } }, "3.7.1", "--client-crl-file"],
   [{ hasHttpUrls: true }, "3.4.45", "before 3.5.32"],
   [{ hasHttpUrls: true }, "3.6.12", "before 3.6.13"],
   [{ hasHttpUrls: true }, "3.5.32", undefined],

@@ -1,4 +1,6 @@
 import { expect, test, vi } from "vitest";
+import type { MemberProcess } from "#agent/machine.ts";
+import { applyDefaults } from "#agent/member/settings/default-settings.ts";
 import { listBackupWarnings } from "#agent/recovery/format-plan.ts";
 import type { BackupOrigin } from "#agent/rules/recovery/recovery-request.ts";
 import { LocalState } from "#agent/state/local-state.ts";
@@ -32,4 +34,20 @@ test("a damaged backup is only skipped in its own location, where the next backu
   expect(listBackupWarnings(undefined, [], [makeMachine(1, { backups })], target)).toEqual([
     expect.stringContaining("is skipped, because m1 has found it damaged"),
   ]);
+});
+
+test("a plain client port only makes a revocation useless until users are enabled", async () => {
+  const urls = "--listen-client-urls=https://0.0.0.0:2379,http://0.0.0.0:2378";
+  const command = applyDefaults(
+    readJoin(`--revoked=a -- etcd --data-dir=${createTemporaryFolder()} ${urls}`),
+    { name: "a", address: "10.0.0.7", tlsFolder: "/tls" },
+  );
+  const local = new LocalState(openMachine(command), createTokenReader(command.settings, RUNNING), RUNNING);
+  local.setWarnings([]);
+  const countWarnings = async (hasUsers: boolean) => {
+    const readStatus = () => Promise.resolve({ role: "follower", hasUsers });
+    local.setProcess({ readStatus } as MemberProcess);
+    return (await local.readStatus()).warnings?.length;
+  };
+  expect([await countWarnings(false), await countWarnings(true)]).toEqual([1, 0]);
 });
