@@ -1,4 +1,4 @@
-/** Issues an application's certificate into a directory, or renews the certificate that is there. */
+/** Issues an application's certificate: in memory, or into a directory, where it renews the certificate that is there. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { lstatSync } from "node:fs";
 import { resolve } from "node:path";
@@ -37,6 +37,45 @@ export interface WrittenCredentials extends TlsFiles {
   readonly serial: string;
   /** The serial number of a certificate that was replaced, but that the cluster still accepts. */
   readonly replacedSerial: string | undefined;
+}
+
+/** The CA, the certificate and its key are in PEM. */
+export interface IssuedCredentials extends Readonly<Record<"ca" | "cert" | "key", string>> {
+  readonly notAfter: Date;
+  /** In lower-case hex, as `--revoked` takes it. */
+  readonly serial: string;
+}
+
+/**
+ * Issues a certificate without touching the disk.
+ * @param name The common name, or an empty string for none.
+ * @param kept The TLS key and the serial number of the certificate to renew. Without it, both are new.
+ */
+export async function issueCredentials(
+  key: TokenKey,
+  name: string,
+  validityMs: number,
+  kept?: { readonly key: KeyObject; readonly serial: string },
+): Promise<IssuedCredentials> {
+  const serial = kept?.serial ?? createSerial().toString("hex");
+  const notAfter = new Date(Date.now() + validityMs);
+  const identity = await openAuthority(key).issue(
+    {
+      organization: APPLICATION_ORGANIZATION,
+      hosts: [],
+      usages: ["client"],
+      serial,
+      ...(name !== "" && { commonName: name }),
+      ...(kept && { key: kept.key }),
+    },
+    { notBefore: new Date(Date.now() - BACKDATING_MS), notAfter },
+  );
+  return { ...identity, notAfter, serial };
+}
+
+/** Leaves out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret. */
+function openAuthority(key: TokenKey): DerivedAuthority {
+  return new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
 }
 
 /**
@@ -81,28 +120,15 @@ async function issueInto(key: TokenKey, request: CredentialsRequest): Promise<Wr
         "do not copy it from the file, which the application may have replaced",
     });
   const name = request.name ?? "";
-  // Leave out the previous secret's CA. An application that trusted it could be fooled by whoever has that secret.
-  const authority = new DerivedAuthority(new TokenKey(key.reveal()), "client CA");
   // Check the signature, because an application that could choose its serial number could escape a revocation.
-  const own = present?.verify(authority.publicKey) ? present : undefined;
+  const own = present?.verify(openAuthority(key).publicKey) ? present : undefined;
   const ownSerial = own?.serialNumber.toLowerCase();
   // A renewal keeps the key, so that an application never reads a certificate and a key that do not match. It then keeps
   // the serial number too, so that revoking the certificate also revokes a thief's older copy.
   const isRenewal = own !== undefined && name === presentName && !request.rekey;
   const keptKey = isRenewal ? readMatchingKey(files.keyFile, own) : undefined;
-  const serial = (keptKey && ownSerial) ?? createSerial().toString("hex");
-  const notAfter = new Date(Date.now() + validityMs);
-  const identity = await authority.issue(
-    {
-      organization: APPLICATION_ORGANIZATION,
-      hosts: [],
-      usages: ["client"],
-      serial,
-      ...(name !== "" && { commonName: name }),
-      ...(keptKey && { key: keptKey }),
-    },
-    { notBefore: new Date(Date.now() - BACKDATING_MS), notAfter },
-  );
+  const kept = keptKey && ownSerial ? { key: keptKey, serial: ownSerial } : undefined;
+  const { notAfter, serial, ...identity } = await issueCredentials(key, name, validityMs, kept);
   makeDirectory(dir, 0o755);
   // Write the key last. A later run recognizes the key as ours only by the certificate next to it.
   replaceFile(files.caFile, identity.ca, CERTIFICATE_MODE);
