@@ -15,6 +15,9 @@ if [ ! -e $target/built-$commit ]; then
   (cd $target && npm ci --prefer-offline --no-audit --no-fund --loglevel=error)
   touch $target/built-$commit
 fi
+# A test build of its image takes etcd and rclone from these folders.
+mkdir -p $target/.cache
+for folder in etcd-3.5 conda; do ln -sfn ../../$folder $target/.cache/$folder; done
 if [ "${1-}" != --minimal ] && [ ! -e $target/packaged ]; then
   cd $target
   for format in deb archive; do npm run --silent package -- --test-build --only $format --compression 0; done

@@ -12,7 +12,7 @@ discovery:
     endpoints: []
     # A Secret with ca.pem, cert.pem and key.pem, for a store with mutual TLS.
     existingSecret: ""
-  # SRV records, which a second Service named RELEASE-dns serves on port 53.
+  # SRV records, which a second Service named NAME-dns serves on port 53.
   dns:
     enabled: true
     zone: discovery.internal
@@ -33,7 +33,8 @@ discovery:
 cluster:
   # The size of the join URL's token: 1, 3, 5 or 7. Run `quorate resize` before you change it.
   replicas: 3
-  # Required. A Secret whose key QUORATE_JOIN_URL has the output of `quorate new --signed`.
+  # Required. A Secret whose key QUORATE_JOIN_URL has the output of `quorate new --signed`. It also needs a key
+  # owner.NAMESPACE.NAME with any value, such as owner.default.etcd. That keeps another release from using a copy of it.
   existingSecret: ""
   backup:
     # s3://BUCKET/PREFIX, rclone:REMOTE:PATH, a directory in extraVolumeMounts, or none.
@@ -41,6 +42,9 @@ cluster:
     to: ""
     # A Secret with the destination's AWS_ or RCLONE_ variables.
     existingSecret: ""
+  # A second client port without TLS, at http://NAME-plain:2379, for applications that only know passwords.
+  # Enable etcd's users first, because until then it gives everybody full access.
+  plainPort: { enabled: false }
   # More names or addresses for the certificate that clients see. The Service's names are always included.
   tlsSan: []
   # A recovery needs room for three more copies of the database, whose quota is 2 GiB by default.
@@ -57,20 +61,32 @@ env: {}
 extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
+# More containers for the pods that serve. They can mount extraVolumes, and the volumes "data" and "tmp".
+initContainers: []
+sidecars: []
 
 image:
-  # Where the images quorate and quorate-etcd are, such as registry.example.com/team.
+  # Where the image is, such as registry.example.com/team.
   registry: ""
+  # This image serves both modes. The smaller image quorate is enough for the discovery service.
+  repository: quorate-etcd
   # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The Service for clients. Like the pods, it is named after the release.
+# A parent chart's global.imageRegistry replaces image.registry, and its global.imagePullSecrets are added to ours.
+# Its global.storageClass or global.defaultStorageClass applies unless you set persistence.storageClass.
+
+# The Service for clients, which is called NAME.
 service: { type: ClusterIP, annotations: {} }
+# NAME, which defaults to the release's name, and to RELEASE-ALIAS in a subchart.
 # Never change these two after the installation, because the volumes and the members depend on the names.
 fullnameOverride: ""
 clusterDomain: cluster.local
+
+# A hook rejects an upgrade that could cost the cluster its quorum or its volumes. Only turn it off for one repair.
+upgradeCheck: { enabled: true }
 
 networkPolicy:
   enabled: true
@@ -93,9 +109,13 @@ affinity: {}
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
+# Labels for all objects and pods, except the volume claims.
+commonLabels: {}
+# Labels for the pods that serve.
 podLabels: {}
+# Annotations for all pods, including those of the upgrade check and of `helm test`.
 podAnnotations: {}
-# The pods need no API rights. Name a ServiceAccount if it gives them access to the bucket.
+# The pods need no API rights. Name a ServiceAccount if it gives them access to the bucket. Hooks do not use it.
 serviceAccountName: ""
 
 podSecurityContext:

@@ -40,6 +40,13 @@ const FLAGS = {
 /** The timeout of each request for a discovery URL, as in `quorate doctor`. */
 const TIMEOUT_MS = 5000;
 
+/** The advice is written for machines, and much of it comes from other agents, so a pod gets one translation. */
+const ADVICE_IN_POD = [
+  "On Kubernetes, a machine is a pod. Read its log with `kubectl logs`, restart it with `kubectl delete pod`, and change",
+  "settings with `helm upgrade` instead of `quorate restart` (see `quorate docs cluster/helm follow-advice-for-machines`).",
+  "",
+];
+
 const HELP = `quorate status: show the health of a cluster and each of its machines
 
 Usage: quorate status [--json] [FLAGS] [DISCOVERY_URL]
@@ -191,11 +198,13 @@ function formatText(verdict: ClusterVerdict, page: string): readonly string[] {
     backupLagMs === undefined
       ? "no agent knows yet how far it reaches"
       : `complete up to ${formatAge(backupLagMs)} ago`;
+  const hasAdvice = findings.length > 0 || rotation !== undefined;
   const isWaiting = rows.some(({ waitingFor }) => waitingFor !== undefined);
   const table = alignColumns([[...HEADINGS, isWaiting ? "WAITING" : ""], ...rows.map(toCells)]);
   return [
     ...(rows.length === 0 ? [] : [...table, ""]),
     ...findings.flatMap(formatFinding),
+    ...(hasAdvice && process.env["KUBERNETES_SERVICE_HOST"] ? ADVICE_IN_POD : []),
     ...(rotation === undefined
       ? []
       : [

@@ -12,7 +12,8 @@ import type { ShellSession } from "#test/support/lab/typed.ts";
 import { typeStrictly } from "#test/support/lab/typist.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-const PREVIOUS = join(ROOT, ".cache/previous-release/release");
+export const PREVIOUS_RELEASE = join(ROOT, ".cache/previous-release");
+const PREVIOUS = join(PREVIOUS_RELEASE, "release");
 export const INSTALL_PAGE = "docs/discovery/install.md";
 const INTERNET = requireBoth(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
@@ -26,10 +27,10 @@ export function nameTestBuilds(text: string, folders: readonly string[]): string
   );
 }
 
-/** Builds the test packages, and returns their folder. */
-export async function buildPackages(lab: Lab, format: "all" | "deb" | "image"): Promise<string> {
+/** Builds the test packages of a source tree, and returns their folder. */
+export async function buildPackages(lab: Lab, format: "all" | "deb" | "image", root = ROOT): Promise<string> {
   const flags = ["--test-build", "--compression=0", "--output=packages", `--only=${format}`];
-  await lab.ok(process.execPath, [join(ROOT, "scripts/package.ts"), ...flags], {
+  await lab.ok(process.execPath, [join(root, "scripts/package.ts"), ...flags], {
     patienceMs: LONG_WAIT_TIMEOUT_MS,
   });
   return join(lab.dir, "packages");

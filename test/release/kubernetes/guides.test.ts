@@ -1,5 +1,5 @@
 /** Follows the guides for Kubernetes under a real kubelet, with test builds of the images. */
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, type TestContext, test } from "vitest";
 import { must } from "#lib/assert.ts";
@@ -11,12 +11,17 @@ import { seaweedfs, startS3 } from "#test/support/lab/s3.ts";
 import { shareAcrossTests } from "#test/support/lab/shared.ts";
 import { findSessions } from "#test/support/lab/typed.ts";
 import { typeStrictly } from "#test/support/lab/typist.ts";
-import { buildPackages } from "../guides/type-on-server.ts";
+import { buildPackages, PREVIOUS_RELEASE } from "../guides/type-on-server.ts";
 import { IPV4, IPV6, type KubernetesNode, startKubelet } from "./kubelet.ts";
 
 const TAG = `${VERSION}-test`;
 const WHOLE_GUIDE_TIMEOUT_MS = 1_800_000;
+const CLUSTER_VALUES = "mode=cluster,cluster.existingSecret=etcd-join";
 const DISASTER = "If every volume is lost";
+
+/** As in the guide. */
+const IMAGE = `registry.example.com/team/quorate-etcd:${VERSION}`;
+const PREVIOUS_CHART = join(PREVIOUS_RELEASE, "deploy/helm/quorate");
 
 const images = shareAcrossTests((lab) => buildPackages(lab, "image"));
 
@@ -25,9 +30,8 @@ function readSession(page: string): string {
   return must(session, () => `${page} has no commands for a kubelet`).text;
 }
 
-const [, getChart = "", install = "", connect = "", ...steps] = readSession("docs/cluster/helm.md")
-  .replace(`--app-version ${VERSION}`, `--app-version ${TAG}`)
-  .split(/^##+ /m);
+const [, getChart = "", install = "", connect = "", ...steps] =
+  readSession("docs/cluster/helm.md").split(/^##+ /m);
 
 test("the chart's cluster keeps every acknowledged write through the guide, except those that a recovery gives up", {
   timeout: WHOLE_GUIDE_TIMEOUT_MS,
@@ -63,6 +67,48 @@ test("the chart's cluster keeps every acknowledged write through the guide, exce
   }
 });
 
+test("the previous release's charts upgrade without losing a write, beside a subchart and a release with a copied Secret", {
+  timeout: WHOLE_GUIDE_TIMEOUT_MS,
+}, async (context) => {
+  if (!existsSync(PREVIOUS_CHART)) context.skip("run scripts/build-previous-release.sh");
+  const [lab] = openLab(context, namespaces);
+  const node = await startWithChart(context, lab, IPV4);
+  const archives = await buildPackages(lab, "image", PREVIOUS_RELEASE);
+  await run(node, `for file in ${archives}/*.tar; do ctr -n k8s.io images import $file; done`);
+  const version = `$(helm show chart ${PREVIOUS_CHART} 2> /dev/null | sed -n 's/^version: //p')`;
+  await run(
+    node,
+    `helm package ${PREVIOUS_CHART} --app-version ${version}-test && PREVIOUS=$(ls $PWD/quorate-*.tgz)`,
+  );
+  await run(node, 'helm install discovery "$PREVIOUS" --set mode=discovery --wait');
+  await installPrevious(node, "etcd", 3, `"$PREVIOUS" --set ${CLUSTER_VALUES}`);
+  await run(node, "kubectl exec etcd-0 -- quorate credentials --name app --dir /tmp/app");
+  const files = Object.entries({ "ca.crt": "ca", "tls.crt": "cert", "tls.key": "key" }).map(
+    ([key, file]) => `--from-file ${key}=<(kubectl exec etcd-0 -- cat /tmp/app/${file}.pem)`,
+  );
+  await run(node, `kubectl create secret generic app-etcd ${files.join(" ")}`);
+  await startWriter(node);
+  const clusterId = await waitUntilHealthy(node);
+  const before = await waitForWrite(node);
+
+  // With --reuse-values, the new chart gets none of its new defaults.
+  const upgrade = (name: string) => `helm upgrade ${name} "$CHART" --reuse-values --set image.tag=${TAG}`;
+  await addOwnerAsAdvised(node, upgrade("etcd"));
+  await run(node, upgrade("etcd"));
+  await upgradeSubchart(node, lab);
+  await run(node, `${upgrade("discovery")} --wait && kubectl rollout status statefulset/etcd`);
+  expect(await run(node, "kubectl exec etcd-0 -- quorate version")).toContain(VERSION);
+  await type(node, readSession("docs/cluster/helm.md, part 2"));
+  await expectCopyNeverStarts(node);
+
+  expect(await waitUntilHealthy(node)).toBe(clusterId);
+  const writes = await waitForWrite(node);
+  record(
+    `# Upgrade: longest pause ${findLongestPauseMs(writes.slice(before.length - 1))} ms in ${writes.length} writes`,
+  );
+  expect(await findLost(node, writes)).toEqual([]);
+});
+
 test("the chart serves, and holds back unsafe upgrades, with pods that only have IPv6 addresses", async (context) => {
   const [lab] = openLab(context, namespaces);
   const node = await startWithChart(context, lab, IPV6);
@@ -77,7 +123,10 @@ test("the chart serves, and holds back unsafe upgrades, with pods that only have
   // The hook either waits for the pod's successor or gives up, but it never passes while the old pod is still there.
   const readUid = () => node.kubectl("get", "pod", "etcd-0", "-o=jsonpath={.metadata.uid}");
   const terminating = await readUid();
-  await run(node, `kubectl delete pod etcd-0 --wait=false; ${upgrade} || ${readReason}`);
+  await run(
+    node,
+    `kubectl delete pod etcd-0 --wait=false; ${upgrade} --set podAnnotations.new=yes || ${readReason}`,
+  );
   expect(await readUid()).not.toBe(terminating);
   expect(await findLost(node, await waitForWrite(node))).toEqual([]);
   await expectTokenInDns(node);
@@ -100,13 +149,92 @@ test("pods boot from SRV records, and store the tokens of the chart's front ends
 
 async function startWithChart(context: TestContext, lab: Lab, network: typeof IPV4): Promise<KubernetesNode> {
   const node = await startKubelet(context, lab, network, () => images(lab));
+  await run(
+    node,
+    `ctr -n k8s.io images tag $(ctr -n k8s.io images list -q | grep /quorate-etcd:${TAG}) ${IMAGE}`,
+  );
+  await run(node, `. ${join(import.meta.dirname, "old-etcd.sh")} ${IMAGE}`);
   await type(node, getChart);
   return node;
 }
 
 async function installWithWriter(node: KubernetesNode): Promise<void> {
   await type(node, install + connect);
+  await startWriter(node);
+}
+
+async function startWriter(node: KubernetesNode): Promise<void> {
   await run(node, `sed s/VERSION/${TAG}/ ${join(import.meta.dirname, "writer.yaml")} | kubectl create -f -`);
+}
+
+/** Installs a release of the previous chart, or of a parent that includes it, with a Secret of that time. */
+async function installPrevious(
+  node: KubernetesNode,
+  name: string,
+  size: number,
+  args: string,
+): Promise<void> {
+  const create = `kubectl exec service/discovery -- quorate new --signed --size ${size}`;
+  await run(
+    node,
+    `kubectl create secret generic ${name}-join --from-literal QUORATE_JOIN_URL="$(${create})"`,
+  );
+  await run(node, `helm install ${name} ${args} --wait`);
+}
+
+/** Runs an upgrade that the hook must reject, and then the command that Helm's output advises. */
+async function addOwnerAsAdvised(node: KubernetesNode, upgrade: string): Promise<void> {
+  const output = await run(node, `! ${upgrade}`);
+  const advice = /`(kubectl .*patch secret .*?)`/.exec(output)?.[1];
+  await run(
+    node,
+    must(advice, () => `no advice in ${output}`),
+  );
+}
+
+/** The parent's only member keeps every other pod of its release off the only node, which must not stop the hook. */
+async function upgradeSubchart(node: KubernetesNode, lab: Lab): Promise<void> {
+  const labelSelector = { matchLabels: { "app.kubernetes.io/instance": "legacy" } };
+  const terms = [{ labelSelector, topologyKey: "kubernetes.io/hostname" }];
+  const quorate = {
+    mode: "cluster",
+    cluster: { replicas: 1, existingSecret: "legacy-join" },
+    affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } },
+  };
+  await run(node, 'mkdir -p legacy/charts && cp "$PREVIOUS" legacy/charts');
+  writeFileSync(join(lab.dir, "legacy/Chart.yaml"), "{ apiVersion: v2, name: legacy, version: 1.0.0 }");
+  writeFileSync(join(lab.dir, "legacy/values.yaml"), JSON.stringify({ quorate }));
+  await installPrevious(node, "legacy", 1, "./legacy");
+  await run(node, "kubectl exec legacy-0 -- quorate ctl put kept yes");
+  await run(node, 'rm legacy/charts/* && cp "$CHART" legacy/charts');
+  const upgrade = "helm upgrade legacy ./legacy --wait";
+  expect(await run(node, `! ${upgrade}`)).toContain("fullnameOverride to legacy,");
+  const keepingName = `${upgrade} --set quorate.fullnameOverride=legacy`;
+  await addOwnerAsAdvised(node, keepingName);
+  await run(node, keepingName);
+  expect(await run(node, "kubectl exec legacy-0 -- quorate ctl get kept")).toContain("yes");
+  await run(node, "helm uninstall legacy");
+}
+
+/** Copies the Secret of the release `etcd` to another namespace, and installs the same values there. */
+async function expectCopyNeverStarts(node: KubernetesNode): Promise<void> {
+  const copy =
+    "kubectl get secret etcd-join -o yaml | sed '/^  namespace:/d' | kubectl -n staging create -f -";
+  await run(node, `kubectl create namespace staging && ${copy}`);
+  await run(node, `helm -n staging install etcd "$CHART" --set ${CLUSTER_VALUES}`);
+  const expectStopped = (count: number) =>
+    eventually(
+      `${count} pods wait for their owner key`,
+      async () => {
+        const pods = await node.kubectl("-n", "staging", "get", "pods");
+        return pods.match(/CreateContainerConfigError/g)?.length === count || undefined;
+      },
+      SLOW_POLL_MS,
+    );
+  await expectStopped(3);
+  // The hook has no quorum to protect here, and must not advise adding the key.
+  await run(node, 'helm -n staging upgrade etcd "$CHART" --reuse-values --set cluster.replicas=5');
+  await expectStopped(5);
 }
 
 /** Creates a token through the HTTP Service, and looks it up through the DNS Service. */

@@ -1,8 +1,9 @@
 /** Renders the chart with Helm, without a cluster. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, type TestContext, test } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { VERSION } from "#lib/version.ts";
 import { findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { DEPLOY } from "../deploy/files.ts";
@@ -10,6 +11,117 @@ import { DEPLOY } from "../deploy/files.ts";
 const CHART = join(DEPLOY, "helm/quorate");
 const CLUSTER = "mode=cluster,cluster.existingSecret=join";
 const helm = findProgram("helm");
+
+interface Pod {
+  readonly metadata: { readonly labels: object; readonly annotations?: object };
+  readonly spec: { readonly containers: readonly { readonly name: string; readonly image: string }[] };
+}
+
+interface Manifest {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels: object };
+  readonly spec: { readonly template?: Pod };
+}
+
+/** Renders the release `shop`. With aliases, it has a parent chart that includes ours under each of them. */
+async function render(context: TestContext, values: object, aliases: string[] = []): Promise<Manifest[]> {
+  const [lab, program] = openLab(context, helm);
+  const dependencies = aliases.map((alias) => ({ name: "quorate", alias, version: "*" }));
+  const parent = { apiVersion: "v2", name: "parent", version: "1.0.0", dependencies };
+  cpSync(CHART, join(lab.dir, "parent/charts/quorate"), { recursive: true, dereference: true });
+  writeFileSync(join(lab.dir, "parent/Chart.yaml"), JSON.stringify(parent));
+  writeFileSync(join(lab.dir, "given.json"), JSON.stringify(values));
+  const chart = aliases.length > 0 ? "./parent" : "./parent/charts/quorate";
+  const output = await lab.ok(program, ["template", "shop", chart, "--values=given.json"]);
+  return parseAllDocuments(output).map((document) => document.toJS() as Manifest);
+}
+
+const CLUSTER_VALUES = { mode: "cluster", cluster: { existingSecret: "join" } };
+const toTitle = ({ kind, metadata }: Manifest): string => `${kind} ${metadata.name}`;
+const find = (manifests: Manifest[], title: string) => manifests.find((each) => toTitle(each) === title);
+const listPods = (manifests: Manifest[]): Pod[] =>
+  manifests.flatMap((each) => (each.kind === "Pod" ? (each as unknown as Pod) : (each.spec.template ?? [])));
+
+test("a parent can include the chart several times, and each subchart follows its global values", async (context) => {
+  const values = {
+    global: {
+      imageRegistry: "mirror.example.com",
+      imagePullSecrets: ["a", { name: "b" }],
+      storageClass: "fast",
+    },
+    discovery: { mode: "discovery", image: { registry: "registry.example.com" } },
+    store: CLUSTER_VALUES,
+    kept: {
+      mode: "cluster",
+      fullnameOverride: "shop",
+      cluster: { existingSecret: "other", persistence: { storageClass: "slow" } },
+    },
+  };
+  const manifests = await render(context, values, ["discovery", "store", "kept"]);
+  const titles = manifests.map(toTitle);
+  expect(titles).toEqual([...new Set(titles)]);
+  const classes = { "shop-discovery": "fast", "shop-store": "fast", shop: "slow" };
+  for (const [name, storageClassName] of Object.entries(classes))
+    expect(find(manifests, `StatefulSet ${name}`)?.spec).toMatchObject({
+      volumeClaimTemplates: [{ spec: { storageClassName } }],
+    });
+  expect(listPods(manifests).map(({ spec }) => spec)).toMatchObject(
+    Array(9).fill({
+      imagePullSecrets: [{ name: "a" }, { name: "b" }],
+      containers: [{ image: `mirror.example.com/quorate-etcd:${VERSION}` }],
+    }),
+  );
+});
+
+test.for([CLUSTER_VALUES, { mode: "discovery" }])(
+  "in the mode $mode, hooks get the common labels and the annotations, but nothing that could keep them from running",
+  async (mode, context) => {
+    const extra = {
+      commonLabels: { team: "shop", "app.kubernetes.io/instance": "other" },
+      podLabels: { spread: "yes" },
+      podAnnotations: { mesh: "off" },
+      serviceAccountName: "bucket",
+      image: { repository: "team/etcd" },
+      sidecars: [{ name: "beside", image: "a" }],
+      initContainers: [{ name: "before", image: "b" }],
+    };
+    const manifests = await render(context, { ...mode, ...extra });
+    for (const { metadata } of manifests) expect(metadata.labels).toMatchObject({ team: "shop" });
+    expect(find(manifests, "StatefulSet shop")?.spec.template).toMatchObject({
+      metadata: { labels: { team: "shop", spread: "yes", "app.kubernetes.io/instance": "shop" } },
+      spec: {
+        serviceAccountName: "bucket",
+        initContainers: extra.initContainers,
+        containers: [{ image: `team/etcd:${VERSION}` }, ...extra.sidecars],
+      },
+    });
+    const hooks = listPods(manifests.filter(({ kind }) => kind !== "StatefulSet"));
+    expect(hooks).toHaveLength(2);
+    const hookLabels = { "quorate/hook-of": "shop" };
+    for (const { metadata, spec } of hooks) {
+      expect(metadata.labels).toEqual({ ...hookLabels, ...extra.commonLabels });
+      expect(metadata.annotations).toMatchObject(extra.podAnnotations);
+      expect(JSON.stringify(spec)).not.toMatch(/"(?:bucket|beside|before)"/);
+    }
+    expect(JSON.stringify(find(manifests, "NetworkPolicy shop"))).toContain(JSON.stringify(hookLabels));
+  },
+);
+
+test("the plain port is closed by default, and never leaves Kubernetes", async (context) => {
+  expect(JSON.stringify(await render(context, CLUSTER_VALUES))).not.toContain("2378");
+  const cluster = { existingSecret: "join", plainPort: { enabled: true } };
+  const manifests = await render(context, { mode: "cluster", cluster, service: { type: "LoadBalancer" } });
+  expect(find(manifests, "Service shop")?.spec).toMatchObject({ ports: [{ targetPort: "client" }] });
+  expect(find(manifests, "Service shop-plain")?.spec).not.toHaveProperty("type");
+  expect(JSON.stringify(find(manifests, "NetworkPolicy shop"))).toContain('[{"port":2379},{"port":2378}]');
+});
+
+test("a value turns the check before an upgrade off, without a change to any other manifest", async (context) => {
+  const checked = await render(context, CLUSTER_VALUES);
+  const unchecked = await render(context, { ...CLUSTER_VALUES, upgradeCheck: { enabled: false } });
+  expect(checked.map(toTitle)).toContain("Job shop-check-upgrade");
+  expect(unchecked).toEqual(checked.filter(({ kind }) => kind !== "Job"));
+});
 
 test.for([
   ["env.ETCD_LOG_LEVEL=warn", "mode"],

@@ -23,9 +23,9 @@ spec:
           done
       env:
         - { name: ETCDCTL_ENDPOINTS, value: "https://etcd:2379" }
-        - { name: ETCDCTL_CACERT, value: /tls/ca.pem }
-        - { name: ETCDCTL_CERT, value: /tls/cert.pem }
-        - { name: ETCDCTL_KEY, value: /tls/key.pem }
+        - { name: ETCDCTL_CACERT, value: /tls/ca.crt }
+        - { name: ETCDCTL_CERT, value: /tls/tls.crt }
+        - { name: ETCDCTL_KEY, value: /tls/tls.key }
       securityContext:
         allowPrivilegeEscalation: false
         capabilities: { drop: [ALL] }

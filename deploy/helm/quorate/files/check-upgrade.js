@@ -1,87 +1,171 @@
 /**
- * Fails an upgrade that could cost the cluster its quorum. The disruption budget cannot do that: a StatefulSet's
- * rollout ignores it, and stops a healthy pod even while another one is down.
+ * Fails an upgrade that would rename the release's objects, keep its pods from starting, or cost the cluster its quorum.
+ * The disruption budget cannot protect the quorum: a StatefulSet's rollout ignores it, and stops a healthy pod even while
+ * another one is down. Every other upgrade must pass, because a GitOps tool can only repair a release by upgrading it.
+ *
+ * The hook has no API rights, so it learns everything from DNS and from the agents. check-upgrade.yaml has its settings.
  */
-import { resolveSrv } from "node:dns/promises";
+import { lookup, resolveSrv } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Long enough for an election, for a cached DNS answer to expire, and for the agents to learn of a new size. */
 const PATIENCE_MS = 45_000;
 const REQUEST_TIMEOUT_MS = 10_000;
-const { MODE, NAME, DOMAIN, REPLICAS } = process.env;
-const replicas = Number(REPLICAS);
+const CLIENT_PORTS = { cluster: "client", discovery: "http" };
 
-/** Returns the hosts behind a Service's named port, or none if there is no such port. */
-async function listHosts(service, port) {
+/**
+ * Returns why the values do not fit the installed release, or undefined. Waiting would not change that.
+ * @param upgrade The hook's settings, and `hasOwner`, which says whether the Secret names this release.
+ * @param network As `openNetwork` returns it.
+ */
+export async function findMistake(upgrade, network) {
+  const { mode, name, formerName, namespace, secret, ownerKey, hasOwner } = upgrade;
+  const { hasPort } = network;
+  // Helm would rewrite the clients' Service before Kubernetes rejects the rest.
+  if (await hasPort(name, CLIENT_PORTS[mode === "cluster" ? "discovery" : "cluster"]))
+    return `the mode of ${name} is not ${mode}; check the release's name and your values`;
+  if (formerName && (await hasPort(formerName, CLIENT_PORTS[mode])) && !(await hasPort(name, CLIENT_PORTS[mode])))
+    return (
+      `it would rename ${formerName} to ${name}, which would start without its data; set this subchart's fullnameOverride ` +
+      `to ${formerName}, or to ${name} if you are adding a new subchart beside ${formerName}`
+    );
+  if (mode !== "cluster" || hasOwner) return undefined;
+
+  // The pods of a release with a copied Secret have never started. Never advise to let them.
+  const answers = await askMembers(network);
+  const isRunning = answers.some(({ answered }) => answered) || (await hasPort(`${name}-ready`, "status"));
+  if (!isRunning) return undefined;
+  // The key's value does not matter. Helm would escape the double quotes of an empty one when it shows this log.
+  const patch = `stringData: {${ownerKey}: owner}`;
+  return (
+    `the new pods would not start, because the Secret ${secret} lacks the key ${ownerKey}. ` +
+    "If it is a copy of another release's Secret, uninstall this release, and give it a join URL of its own. " +
+    `Otherwise, run \`kubectl -n ${namespace} patch secret ${secret} -p '${patch}'\``
+  );
+}
+
+/** Returns why the upgrade could cost a cluster its quorum right now, or undefined. It takes what `findMistake` takes. */
+export async function findObstacle({ name, replicas, revisionPort }, network) {
+  const answers = await askMembers(network);
+  const { listReady } = network;
+  // The hook runs under the old network policy. If that keeps it from all pods, only the kubelet's verdict is left.
+  const isCutOff = !answers.some(({ answered }) => answered);
+  const serving = isCutOff ? await listReady() : answers.filter(({ ok }) => ok).map(({ pod }) => pod);
+  if (serving.length === 0) {
+    // There is no quorum to protect, unless this is only an election. Argo CD also runs the hook before an installation.
+    const isDown = isCutOff || (await listReady()).length === 0;
+    return isDown ? undefined : answers.map(({ text }) => text).join("; ");
+  }
+
+  const surplus = serving.filter((pod) => getOrdinal(pod) >= replicas);
+  const resize = `first run \`quorate resize ${replicas}\``;
+  if (surplus.length > 0) return `it would delete the pods of the members ${surplus.join(", ")}; ${resize}`;
+  const size = isCutOff ? replicas : await readSize(serving[0], network);
+  if (size < replicas) return `the cluster's size is ${size}, so more pods would never become ready; ${resize}`;
+  const restartsNothing = await network.hasPort(`${name}-ready`, revisionPort);
+  if (restartsNothing || replicas === 1) return undefined;
+
+  // The agent of a terminating pod looks healthy until its preStop hook ends, but the Service no longer lists it.
+  const ready = (await listReady()).filter((pod) => serving.includes(pod));
+  const pods = Array.from({ length: replicas }, (_, ordinal) => `${name}-${ordinal}`);
+  const down = pods.filter((pod) => !ready.includes(pod));
+  if (down.length === 0) {
+    const verdict = isCutOff ? undefined : await network.ask(ready[0], "/safe-to-stop");
+    return verdict?.ok === false ? verdict.text : undefined;
+  }
+  // A rollout goes from the highest number to the lowest, and waits for each pod. So if only the highest pods are down,
+  // as after a wrong setting or before the cluster grows, they are back before a healthy one stops.
+  const goesFirst = ready.length > 0 && getOrdinal(down[0]) === ready.length;
+  return goesFirst ? undefined : `${down[0]} is not ready, and the rollout would stop another pod first`;
+}
+
+async function askMembers(network) {
+  const pods = await network.listMembers();
+  return Promise.all(pods.map((pod) => network.ask(pod, "/readyz")));
+}
+
+/** Returns the number of voters that the cluster wants, or NaN if the agent does not say. */
+async function readSize(pod, network) {
+  const { text } = await network.ask(pod, "/metrics");
+  return Number(/^quorate_agent_wanted_voters (\d+)$/m.exec(text)?.[1]);
+}
+
+const getOrdinal = (pod) => Number(pod.split("-").at(-1));
+
+/** Waits for a DNS query, and returns no records if the name does not exist. */
+async function orNone(query) {
   try {
-    const records = await resolveSrv(`_${port}._tcp.${service}.${DOMAIN}`);
-    return records.map(({ name }) => name).toSorted();
+    return await query;
   } catch (error) {
     if (error.code === "ENOTFOUND" || error.code === "ENODATA") return [];
     throw error;
   }
 }
 
-/** Sends a request to a pod's status port. */
-async function ask(host, path) {
-  try {
-    const response = await fetch(`http://${host}:2385${path}`, {
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-    });
-    return { host, ok: response.ok, text: (await response.text()).trim() };
-  } catch {
-    return { host, ok: false, text: `${getPodName(host)} does not answer` };
-  }
-}
+function openNetwork({ name, domain }) {
+  const findPort = (service, port) => orNone(resolveSrv(`_${port}._tcp.${service}.${domain}`));
+  const findAddresses = async (host) =>
+    (await orNone(lookup(`${host}.${domain}.`, { all: true }))).map(({ address }) => address);
+  const listMembers = async () =>
+    (await findPort(`${name}-members`, "status")).map((record) => record.name.split(".")[0]).toSorted();
 
-const getPodName = (host) => host.split(".")[0];
-const getOrdinal = (host) => Number(getPodName(host).split("-").at(-1));
-const readGauge = (metrics, name) => Number(new RegExp(`^${name} (\\d+)$`, "m").exec(metrics)?.[1]);
+  return {
+    /** Whether a Service has a port of that name. A headless Service also needs a pod for that. */
+    hasPort: async (service, port) => (await findPort(service, port)).length > 0,
 
-/** Returns why the upgrade is unsafe, or undefined. */
-async function findObstacle() {
-  const hosts = await listHosts(`${NAME}-members`, "status");
-  const pods = await Promise.all(hosts.map((host) => ask(host, "/readyz")));
-  const ready = pods.filter(({ ok }) => ok).map(({ host }) => host);
-  const surplus = ready.filter((host) => getOrdinal(host) >= replicas).map(getPodName);
-  const resize = `first run \`quorate resize ${replicas}\``;
-  if (surplus.length > 0) return `it would delete the pods of the members ${surplus.join(", ")}; ${resize}`;
-  // Argo CD also runs this hook before an installation, and a single member has no quorum to protect.
-  if (pods.length === 0 || replicas === 1) return undefined;
-  if (ready.length === 0) return pods.map(({ text }) => text).join("; ");
+    /** Returns the names of all pods that have an address. */
+    listMembers,
 
-  const { text: metrics } = await ask(ready[0], "/metrics");
-  const size = readGauge(metrics, "quorate_agent_wanted_voters");
-  if (size < replicas)
-    return `the cluster's size is ${size}, so more pods would never become ready; ${resize}`;
-  // After `quorate resize`, the cluster lacks the pods that this upgrade adds. An even number means a replacement instead.
-  const voters = readGauge(metrics, "quorate_agent_voters");
-  const isGrowing = voters < replicas && voters % 2 === 1 && ready.length === voters;
-  const verdict = await ask(ready[0], "/safe-to-stop");
-  if (!verdict.ok && !isGrowing) return verdict.text;
+    /** Returns the pods that are ready and not terminating. Their Service only knows their addresses, and not their names. */
+    async listReady() {
+      const readyAddresses = await findAddresses(`${name}-ready`);
+      const ready = [];
+      for (const pod of await listMembers()) {
+        const addresses = await findAddresses(`${pod}.${name}-members`);
+        if (addresses.some((address) => readyAddresses.includes(address))) ready.push(pod);
+      }
+      return ready;
+    },
 
-  // The agent of a terminating pod looks healthy until its preStop hook ends.
-  const staying = await listHosts(`${NAME}-ready`, "status");
-  return staying.length < ready.length ? "a member's pod is terminating or has only just started" : undefined;
+    /** Sends a request to a member's status port. */
+    async ask(pod, path) {
+      try {
+        const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+        const response = await fetch(`http://${pod}.${name}-members.${domain}:2385${path}`, { signal });
+        return { pod, answered: true, ok: response.ok, text: (await response.text()).trim() };
+      } catch {
+        return { pod, answered: false, ok: false, text: `${pod} does not answer` };
+      }
+    },
+  };
 }
 
 function reject(reason) {
   console.log(`The upgrade is unsafe, so nothing has changed: ${reason}.`);
-  console.log("If this upgrade is meant to repair a pod, see `quorate docs cluster/helm change-a-setting`.");
+  console.log("See `quorate docs cluster/helm if-the-check-rejects-an-upgrade`.");
   process.exit(1);
 }
 
-// Helm would rewrite the clients' Service before Kubernetes rejects the rest.
-const ofOtherMode = await listHosts(NAME, MODE === "cluster" ? "http" : "client");
-if (ofOtherMode.length > 0)
-  reject(`the mode of ${NAME} is not ${MODE}; check the release's name and your values`);
+async function main() {
+  // Kubernetes leaves OWNER unset if the key is missing.
+  const upgrade = { ...JSON.parse(process.env.UPGRADE), hasOwner: "OWNER" in process.env };
+  const network = openNetwork(upgrade);
+  const mistake = await findMistake(upgrade, network);
+  if (mistake !== undefined) reject(mistake);
+  if (upgrade.mode !== "cluster") return;
 
-const deadline = Date.now() + PATIENCE_MS;
-let reported;
-for (let obstacle = await findObstacle(); obstacle !== undefined; obstacle = await findObstacle()) {
-  if (Date.now() >= deadline) reject(obstacle);
-  // Helm's own timeout may come first, and the log must not be empty then.
-  if (obstacle !== reported) console.log(`Waiting: ${obstacle}.`);
-  reported = obstacle;
-  await sleep(2000);
+  const deadline = Date.now() + PATIENCE_MS;
+  let reported;
+  for (;;) {
+    const obstacle = await findObstacle(upgrade, network);
+    if (obstacle === undefined) return;
+    if (Date.now() >= deadline) reject(obstacle);
+    // Helm's own timeout may come first, and the log must not be empty then.
+    if (obstacle !== reported) console.log(`Waiting: ${obstacle}.`);
+    reported = obstacle;
+    await sleep(2000);
+  }
 }
+
+// A test imports the rules without these settings.
+if ("UPGRADE" in process.env) await main();

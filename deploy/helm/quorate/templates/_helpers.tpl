@@ -1,6 +1,15 @@
-{{/* The name of the Service and the workload. Kubernetes appends a hash to it in a label of 63 characters. */}}
+{{/*
+`helm upgrade --reuse-values` keeps an older chart's values instead of this chart's defaults. So the templates must
+accept that a value which is newer than 0.6 is missing.
+*/}}
+
+{{/*
+The name of the Service and the workload. Kubernetes appends a hash to it in a label of 63 characters.
+A subchart shares its release with others, so it adds its alias, which Helm puts in .Chart.Name.
+*/}}
 {{- define "quorate.name" -}}
-{{- $name := .Values.fullnameOverride | default .Release.Name }}
+{{- $default := .Chart.IsRoot | ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) }}
+{{- $name := .Values.fullnameOverride | default $default }}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) }}
 {{- fail (printf "%q cannot name a Service; set fullnameOverride to at most 48 letters, digits and hyphens, beginning with a letter" $name) }}
 {{- end }}
@@ -28,7 +37,7 @@ http://{{ include "quorate.host" . }}:8087
 {{- end }}
 {{- end }}
 
-{{/* The labels of all the release's pods, including its hooks. */}}
+{{/* The labels of all the release's objects, except the pods of its hooks. */}}
 {{- define "quorate.releaseLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -40,25 +49,47 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: {{ .Values.mode }}
 {{- end }}
 
-{{- define "quorate.metadata" -}}
-namespace: {{ .Release.Namespace | quote }}
-labels:
-  {{- include "quorate.releaseLabels" . | nindent 2 }}
-  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-  app.kubernetes.io/managed-by: {{ .Release.Service }}
-  helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{/* The pods of hooks share no label with the members, whose anti-affinity could keep them off every node. */}}
+{{- define "quorate.hookLabels" -}}
+quorate/hook-of: {{ include "quorate.name" . }}
 {{- end }}
 
+{{- define "quorate.versionLabels" -}}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{/* In all merges of labels, the chart's own win, because its selectors depend on them. */}}
+{{- define "quorate.metadata" -}}
+{{- $release := include "quorate.releaseLabels" . | fromYaml }}
+{{- $version := include "quorate.versionLabels" . | fromYaml -}}
+namespace: {{ .Release.Namespace | quote }}
+labels: {{- merge $release $version (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- end }}
+
+{{/* Takes a list of the chart's context and a `persistence` value. As in Bitnami's charts, the class "-" means none. */}}
 {{- define "quorate.volumeClaimTemplates" -}}
+{{- $global := (first .).Values.global | default dict }}
+{{- $persistence := last . -}}
 volumeClaimTemplates:
   - apiVersion: v1
     kind: PersistentVolumeClaim
     metadata: { name: data }
     spec:
       accessModes: [ReadWriteOnce]
-      {{- with .storageClass }}
-      storageClassName: {{ quote . }}
+      {{- with coalesce $persistence.storageClass $global.storageClass $global.defaultStorageClass }}
+      storageClassName: {{ eq . "-" | ternary "" . | quote }}
       {{- end }}
       resources:
-        requests: { storage: {{ .size }} }
+        requests: { storage: {{ $persistence.size }} }
+{{- end }}
+
+{{/*
+A port's name with a hash of the members' pod template. Without API rights, DNS is the only way for the check before an
+upgrade to see that the template stays the same, and that no pod will restart.
+*/}}
+{{- define "quorate.revisionPort" -}}
+{{- $statefulSet := include (print .Template.BasePath "/cluster/statefulset.yaml") . | fromYaml -}}
+revision-{{ toJson $statefulSet.spec.template | sha256sum | trunc 16 }}
 {{- end }}

@@ -4,7 +4,13 @@ automountServiceAccountToken: false
 # Kubernetes would add variables such as ETCD_PORT for each Service, which look like settings.
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{- /* Parent charts list their pull secrets either as names or as objects. */}}
+{{- $pullSecrets := list }}
+{{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
+{{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
+{{- end }}
+{{- $optional := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $key, $value := set $optional "imagePullSecrets" (uniq $pullSecrets) }}
 {{- if $value }}
 {{ dict $key $value | toYaml }}
 {{- end }}
@@ -12,26 +18,40 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- end }}
 
 {{- define "quorate.podMetadata" -}}
-labels: {{- merge (include "quorate.selectorLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 2 }}
+{{- $own := include "quorate.selectorLabels" . | fromYaml -}}
+labels: {{- merge $own .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- with .Values.podAnnotations }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{- define "quorate.placement" -}}
+{{/* Hooks get podAnnotations too, because those may keep a service mesh from adding a sidecar that never ends. */}}
+{{- define "quorate.hookMetadata" -}}
+{{- $own := include "quorate.hookLabels" . | fromYaml -}}
+labels: {{- merge $own (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- with .Values.podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The part of a pod's spec that hooks lack. A hook may run before its upgrade has created the ServiceAccount. */}}
+{{- define "quorate.servingPodSpec" -}}
 {{- $selector := dict "matchLabels" (include "quorate.selectorLabels" . | fromYaml) -}}
 topologySpreadConstraints:
   {{- range .Values.topologySpreadConstraints }}
   - {{ merge (dict) . (dict "labelSelector" $selector) | toJson }}
   {{- end }}
-{{- with .Values.affinity }}
-affinity: {{- toYaml . | nindent 2 }}
+{{- range $key, $value := pick .Values "affinity" "serviceAccountName" "initContainers" }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
+{{- end }}
 {{- end }}
 {{- end }}
 
 {{- define "quorate.container" -}}
-{{- $name := eq .Values.mode "cluster" | ternary "quorate-etcd" "quorate" -}}
-image: "{{ list .Values.image.registry $name | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry }}
+{{- $repository := .Values.image.repository | default "quorate-etcd" -}}
+image: "{{ list $registry $repository | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:

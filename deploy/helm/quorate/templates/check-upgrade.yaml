@@ -1,3 +1,17 @@
+{{- if dig "enabled" true (.Values.upgradeCheck | default dict) }}
+{{- $isCluster := eq .Values.mode "cluster" }}
+{{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
+{{- $upgrade := dict "mode" .Values.mode "name" (include "quorate.name" .) "namespace" .Release.Namespace "domain" $domain }}
+{{- /* Up to 0.6, a subchart was named after the release alone. */}}
+{{- if not (or .Chart.IsRoot .Values.fullnameOverride) }}
+{{- $_ := set $upgrade "formerName" .Release.Name }}
+{{- end }}
+{{- if $isCluster }}
+{{- $_ := set $upgrade "replicas" .Values.cluster.replicas }}
+{{- $_ := set $upgrade "revisionPort" (include "quorate.revisionPort" .) }}
+{{- $_ := set $upgrade "secret" .Values.cluster.existingSecret }}
+{{- $_ := set $upgrade "ownerKey" (include "quorate.ownerKey" .) }}
+{{- end }}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -12,8 +26,7 @@ spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 86400
   template:
-    metadata:
-      labels: {{- include "quorate.releaseLabels" . | nindent 8 }}
+    metadata: {{- include "quorate.hookMetadata" . | nindent 6 }}
     spec:
       {{- include "quorate.podSpec" . | nindent 6 }}
       restartPolicy: Never
@@ -26,7 +39,11 @@ spec:
             - |
               {{- .Files.Get "files/check-upgrade.js" | nindent 14 }}
           env:
-            - { name: MODE, value: {{ .Values.mode }} }
-            - { name: NAME, value: {{ include "quorate.name" . | quote }} }
-            - { name: DOMAIN, value: {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }} }
-            - { name: REPLICAS, value: {{ quote .Values.cluster.replicas }} }
+            - name: UPGRADE
+              value: {{ toJson $upgrade | quote }}
+            {{- if $isCluster }}
+            - name: OWNER
+              valueFrom:
+                secretKeyRef: { name: {{ quote $upgrade.secret }}, key: {{ $upgrade.ownerKey }}, optional: true }
+            {{- end }}
+{{- end }}

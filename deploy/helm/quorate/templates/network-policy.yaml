@@ -14,9 +14,11 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "quorate.releaseLabels" . | nindent 14 }}
+        - podSelector:
+            matchLabels: {{- include "quorate.hookLabels" . | nindent 14 }}
     {{- if eq .Values.mode "cluster" }}
     - from: {{ toJson .Values.networkPolicy.clientsFrom }}
-      ports: [{ port: 2379 }]
+      ports: [{ port: 2379 }{{ if include "quorate.hasPlainPort" . }}, { port: 2378 }{{ end }}]
     - from: {{ toJson .Values.networkPolicy.metricsFrom }}
       ports: [{ port: 2381 }, { port: 2385 }]
     {{- else }}

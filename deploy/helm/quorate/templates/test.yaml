@@ -1,11 +1,11 @@
 # `helm test` uses the Service as a client would.
+{{- $metadata := include "quorate.hookMetadata" . | fromYaml }}
 apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "quorate.name" . }}-test
-  {{- include "quorate.metadata" . | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
+  namespace: {{ .Release.Namespace | quote }}
+  {{- merge (dict "annotations" (dict "helm.sh/hook" "test")) $metadata | toYaml | nindent 2 }}
 spec:
   {{- include "quorate.podSpec" . | nindent 2 }}
   restartPolicy: Never
@@ -19,6 +19,7 @@ spec:
         - |
           quorate status --machine {{ include "quorate.name" . }}-0.{{ include "quorate.membersDomain" . }}
           quorate ctl --join-url "$QUORATE_JOIN_URL" --endpoints https://{{ include "quorate.host" . }}:2379 endpoint health
+      env: {{- include "quorate.joinUrlEnv" . | nindent 8 }}
       envFrom:
         - secretRef: { name: {{ quote .Values.cluster.existingSecret }} }
       {{- else }}

@@ -30,6 +30,18 @@ it("prints a healthy cluster's table and its page, without the secret and withou
   expect(code).toBe(0);
 });
 
+it("translates its advice in a pod, and says nothing of pods if there is no advice", async () => {
+  const healthy = await openAgent();
+  const degraded = await openAgent({ faults: [{ kind: "report", problem: "no route" }] });
+  const print = async (host: string | undefined, { address }: typeof healthy) => {
+    vi.stubEnv("KUBERNETES_SERVICE_HOST", host);
+    return (await runStatus(["--machine", address])).stdout;
+  };
+  expect(await print("10.96.0.1", degraded)).toContain("helm upgrade");
+  expect(await print("10.96.0.1", healthy)).not.toContain("helm upgrade");
+  expect(await print(undefined, degraded)).not.toContain("helm upgrade");
+});
+
 it("says so if the lag of continuous backup is unknown", async () => {
   const { address } = await openAgent({ pieces: { intervalMs: 10_000 } });
   const { stdout } = await runStatus(["--machine", address]);

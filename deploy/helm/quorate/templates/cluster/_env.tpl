@@ -1,9 +1,24 @@
+{{/*
+The key with which a Secret names its release. A copy of the Secret lacks the key of the release that uses the copy, so that
+release's pods never start. They would otherwise join the original's cluster.
+*/}}
+{{- define "quorate.ownerKey" -}}
+owner.{{ .Release.Namespace }}.{{ include "quorate.name" . }}
+{{- end }}
+
 {{- define "quorate.joinUrlEnv" -}}
+{{- $secret := .Values.cluster.existingSecret | required "set cluster.existingSecret to a Secret with the key QUORATE_JOIN_URL; `helm get notes` of the discovery service shows how to create it" -}}
 - name: QUORATE_JOIN_URL
   valueFrom:
-    secretKeyRef:
-      name: {{ .Values.cluster.existingSecret | required "set cluster.existingSecret to a Secret with the key QUORATE_JOIN_URL; `helm get notes` of the discovery service shows how to create it" | quote }}
-      key: QUORATE_JOIN_URL
+    secretKeyRef: { name: {{ quote $secret }}, key: QUORATE_JOIN_URL }
+- name: SECRET_OWNER
+  valueFrom:
+    secretKeyRef: { name: {{ quote $secret }}, key: {{ include "quorate.ownerKey" . }} }
+{{- end }}
+
+{{/* Is empty for false. */}}
+{{- define "quorate.hasPlainPort" -}}
+{{- if and (eq .Values.mode "cluster") (.Values.cluster.plainPort).enabled }}true{{ end }}
 {{- end }}
 
 {{- define "quorate.clusterEnv" -}}
@@ -22,7 +37,7 @@
 - name: ETCD_LISTEN_PEER_URLS
   value: https://0.0.0.0:2380
 - name: ETCD_LISTEN_CLIENT_URLS
-  value: https://0.0.0.0:2379
+  value: https://0.0.0.0:2379{{ if include "quorate.hasPlainPort" . }},http://0.0.0.0:2378{{ end }}
 - name: ETCD_LISTEN_METRICS_URLS
   value: http://0.0.0.0:2381
 - name: QUORATE_LISTEN_STATUS

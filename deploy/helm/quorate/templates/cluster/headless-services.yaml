@@ -28,4 +28,6 @@ spec:
   selector: {{- include "quorate.selectorLabels" . | nindent 4 }}
   ports:
     - { name: status, port: 2385 }
+    # Nothing listens here. Only the name matters.
+    - { name: {{ include "quorate.revisionPort" . }}, port: 9 }
 {{- end }}

@@ -24,7 +24,7 @@ spec:
     metadata: {{- include "quorate.podMetadata" . | nindent 6 }}
     spec:
       {{- include "quorate.podSpec" . | nindent 6 }}
-      {{- include "quorate.placement" . | nindent 6 }}
+      {{- include "quorate.servingPodSpec" . | nindent 6 }}
       terminationGracePeriodSeconds: 90
       containers:
         - name: etcd
@@ -41,6 +41,9 @@ spec:
             {{- end }}
           ports:
             - { name: client, containerPort: 2379 }
+            {{- if include "quorate.hasPlainPort" . }}
+            - { name: plain, containerPort: 2378 }
+            {{- end }}
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
             - { name: agent, containerPort: 2384 }
@@ -70,10 +73,13 @@ spec:
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
+        {{- range .Values.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
-  {{- include "quorate.volumeClaimTemplates" $cluster.persistence | nindent 2 }}
+  {{- include "quorate.volumeClaimTemplates" (list . $cluster.persistence) | nindent 2 }}
 {{- end }}

@@ -22,7 +22,7 @@ spec:
     metadata: {{- include "quorate.podMetadata" . | nindent 6 }}
     spec:
       {{- include "quorate.podSpec" . | nindent 6 }}
-      {{- include "quorate.placement" . | nindent 6 }}
+      {{- include "quorate.servingPodSpec" . | nindent 6 }}
       containers:
         - name: discovery
           {{- include "quorate.container" . | nindent 10 }}
@@ -62,6 +62,9 @@ spec:
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
+        {{- range .Values.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
         - { name: tmp, emptyDir: {} }
         {{- if not $hasVolume }}
@@ -78,6 +81,6 @@ spec:
   serviceName: {{ include "quorate.name" . }}
   # With the default policy, an upgrade could not replace a pod that a wrong setting keeps from starting.
   podManagementPolicy: Parallel
-  {{- include "quorate.volumeClaimTemplates" $discovery.persistence | nindent 2 }}
+  {{- include "quorate.volumeClaimTemplates" (list . $discovery.persistence) | nindent 2 }}
   {{- end }}
 {{- end }}
