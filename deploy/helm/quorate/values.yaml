@@ -81,7 +81,7 @@ imagePullSecrets: []
 # The Service for clients, which is called NAME.
 service: { type: ClusterIP, annotations: {} }
 # NAME, which defaults to the release's name, and to RELEASE-ALIAS in a subchart.
-# Never change these two after the installation, because the volumes and the members depend on the names.
+# Never change these two or a subchart's alias after the installation, because the volumes and the members depend on the names.
 fullnameOverride: ""
 clusterDomain: cluster.local
 

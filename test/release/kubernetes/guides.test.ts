@@ -208,11 +208,14 @@ async function upgradeSubchart(node: KubernetesNode, lab: Lab): Promise<void> {
   await run(node, "kubectl exec legacy-0 -- quorate ctl put kept yes");
   await run(node, 'rm legacy/charts/* && cp "$CHART" legacy/charts');
   const upgrade = "helm upgrade legacy ./legacy --wait";
-  expect(await run(node, `! ${upgrade}`)).toContain("fullnameOverride to legacy,");
+  expect(await run(node, `! ${upgrade}`)).toContain("fullnameOverride to legacy.");
   const keepingName = `${upgrade} --set quorate.fullnameOverride=legacy`;
   await addOwnerAsAdvised(node, keepingName);
   await run(node, keepingName);
   expect(await run(node, "kubectl exec legacy-0 -- quorate ctl get kept")).toContain("yes");
+  expect(await run(node, `! ${upgrade} --set quorate.fullnameOverride=other`)).toContain(
+    "rename legacy to other",
+  );
   await run(node, "helm uninstall legacy");
 }
 
@@ -221,7 +224,9 @@ async function expectCopyNeverStarts(node: KubernetesNode): Promise<void> {
   const copy =
     "kubectl get secret etcd-join -o yaml | sed '/^  namespace:/d' | kubectl -n staging create -f -";
   await run(node, `kubectl create namespace staging && ${copy}`);
-  await run(node, `helm -n staging install etcd "$CHART" --set ${CLUSTER_VALUES}`);
+  // The node has no room for the default requests of so many pods.
+  const values = `${CLUSTER_VALUES},cluster.resources.requests.cpu=10m`;
+  await run(node, `helm -n staging install etcd "$CHART" --set ${values}`);
   const expectStopped = (count: number) =>
     eventually(
       `${count} pods wait for their owner key`,

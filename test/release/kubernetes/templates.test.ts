@@ -65,12 +65,13 @@ test("a parent can include the chart several times, and each subchart follows it
     expect(find(manifests, `StatefulSet ${name}`)?.spec).toMatchObject({
       volumeClaimTemplates: [{ spec: { storageClassName } }],
     });
-  expect(listPods(manifests).map(({ spec }) => spec)).toMatchObject(
-    Array(9).fill({
+  const pods = listPods(manifests);
+  expect(pods).toHaveLength(9);
+  for (const { spec } of pods)
+    expect(spec).toMatchObject({
       imagePullSecrets: [{ name: "a" }, { name: "b" }],
       containers: [{ image: `mirror.example.com/quorate-etcd:${VERSION}` }],
-    }),
-  );
+    });
 });
 
 test.for([CLUSTER_VALUES, { mode: "discovery" }])(
@@ -107,6 +108,14 @@ test.for([CLUSTER_VALUES, { mode: "discovery" }])(
   },
 );
 
+test("a zero in env replaces the chart's default, and empty keys in a values file mean no values", async (context) => {
+  const zero = await render(context, { ...CLUSTER_VALUES, env: { QUORATE_WATCHDOG: 0 } });
+  expect(JSON.stringify(zero)).toContain('{"name":"QUORATE_WATCHDOG","value":"0"}');
+  const empty = { env: null, podLabels: null, commonLabels: null, imagePullSecrets: null, sidecars: null };
+  for (const mode of [CLUSTER_VALUES, { mode: "discovery" }])
+    expect(await render(context, { ...mode, ...empty })).toEqual(await render(context, mode));
+});
+
 test("the plain port is closed by default, and never leaves Kubernetes", async (context) => {
   expect(JSON.stringify(await render(context, CLUSTER_VALUES))).not.toContain("2378");
   const cluster = { existingSecret: "join", plainPort: { enabled: true } };
@@ -132,6 +141,8 @@ test.for([
   [`${CLUSTER},cluster.backup.to=/tmp/backups`, "is on no volume"],
   [`${CLUSTER},cluster.persistence.size=8GB`, "does not match"],
   [`${CLUSTER},env.ETCD_DATA_DIR=/tmp`, "the chart sets ETCD_DATA_DIR itself"],
+  [`${CLUSTER},podSecurityContext.enabled=true`, "podSecurityContext/enabled"],
+  [`${CLUSTER},clusterDomain=null`, "clusterDomain"],
   [`${CLUSTER},fullnameOverride=etcd.example`, "cannot name a Service"],
   ["mode=discovery,discovery.replicas=2", "set discovery.store.endpoints"],
   ["mode=discovery,discovery.ingress.enabled=true", "needs discovery.ingress.host"],

@@ -13,8 +13,7 @@ const UPGRADE = {
   replicas: 3,
   revisionPort: "revision-new",
   secret: "join",
-  ownerKey: "owner.team.etcd",
-  hasOwner: true,
+  secretKeys: ["QUORATE_JOIN_URL", "owner.team.etcd"],
 };
 
 /** `isListed` says whether the Service of the ready pods has the pod. */
@@ -29,30 +28,41 @@ const STATES = {
 
 interface Installed {
   readonly size?: number;
+  readonly voters?: number;
   readonly revisionPort?: string;
   readonly isSafeToStop?: boolean;
-  /** The Services for clients, as SERVICE:PORT. */
-  readonly services?: readonly string[];
+  /** The numbers of further ports, by SERVICE:PORT. */
+  readonly services?: Readonly<Record<string, number>>;
 }
 
 /** @param states The state of each pod, in the order of their numbers. */
 function pretend(states: string, installed: Installed) {
-  const { size = 3, revisionPort = "revision-old", isSafeToStop = true, services = [] } = installed;
+  const {
+    size = 3,
+    voters = 3,
+    revisionPort = "revision-old",
+    isSafeToStop = true,
+    services = {},
+  } = installed;
   const pods = (states.match(/\w+/g) ?? []).map((state, ordinal) => ({
     pod: `etcd-${ordinal}`,
     ...STATES[state as keyof typeof STATES],
   }));
   const ready = pods.filter(({ isListed }) => isListed).map(({ pod }) => pod);
-  const ports =
-    ready.length === 0 ? services : [...services, "etcd-ready:status", `etcd-ready:${revisionPort}`];
+  const ports: Record<string, number> = {
+    ...services,
+    ...(pods.length > 0 && { "etcd-members:agent": 2384 }),
+    ...(ready.length > 0 && { "etcd-ready:status": 2385, [`etcd-ready:${revisionPort}`]: 9 }),
+  };
   return {
-    hasPort: (service: string, port: string) => ports.includes(`${service}:${port}`),
+    findPort: (service: string, port: string) => ports[`${service}:${port}`],
     listMembers: () => pods.map(({ pod }) => pod),
     listReady: () => ready,
     ask(name: string, path: string) {
       const pod = pods.find((each) => each.pod === name);
       if (path === "/readyz" || !pod?.answered) return { ...pod, text: "no leader" };
-      if (path === "/metrics") return { ...pod, text: `quorate_agent_wanted_voters ${size}\n` };
+      if (path === "/metrics")
+        return { ...pod, text: `quorate_agent_voters ${voters}\nquorate_agent_wanted_voters ${size}\n` };
       return { ...pod, ok: isSafeToStop, text: "a member lags" };
     },
   };
@@ -68,7 +78,7 @@ test.for<[string, string, object, Installed]>([
   ["an upgrade that restarts no pod", "stopped ready ready", {}, { revisionPort: "revision-new" }],
   ["more pods after a resize", "ready ready ready", { replicas: 5 }, { size: 5, isSafeToStop: false }],
   ["fewer pods after a resize", "ready ready ready stopped stopped", {}, {}],
-  ["a cluster of one", "ready", { replicas: 1 }, { size: 1, isSafeToStop: false }],
+  ["a cluster of one", "ready", { replicas: 1 }, { size: 1, voters: 1, isSafeToStop: false }],
   ["ready pods that a network policy hides", "hidden hidden hidden", {}, {}],
 ])("the hook accepts %s", async ([, states, upgrade, installed]) => {
   expect(await findObstacle({ ...UPGRADE, ...upgrade }, pretend(states, installed))).toBeUndefined();
@@ -81,6 +91,7 @@ test.for<[string, string, object, Installed]>([
   ["hidden ready ready", "etcd-0 is not ready", {}, {}],
   ["hidden stopped hidden", "etcd-1 is not ready", {}, {}],
   ["ready stopped ready ready stopped", "etcd-1 is not ready", { replicas: 5 }, { size: 5 }],
+  ["ready ready ready stopped stopped", "has 5 voters", {}, { size: 5, voters: 5 }],
   ["electing electing electing", "no leader", {}, {}],
   ["ready ready ready", "a member lags", {}, { isSafeToStop: false }],
   ["ready ready ready", "quorate resize 5", { replicas: 5 }, { revisionPort: "revision-new" }],
@@ -90,20 +101,23 @@ test.for<[string, string, object, Installed]>([
   expect(await findObstacle({ ...UPGRADE, ...upgrade }, pretend(states, installed))).toContain(reason);
 });
 
-test.for<[string, string | undefined, string, object, readonly string[]]>([
-  ["another mode", "the mode of etcd is not cluster", "", {}, ["etcd:http"]],
-  [
-    "a subchart with its former name",
-    "fullnameOverride to shop,",
-    "",
-    { formerName: "shop" },
-    ["shop:client"],
-  ],
-  ["a subchart with its new name", undefined, "", { formerName: "shop" }, ["shop:client", "etcd:client"]],
-  ["a subchart whose parent has a web Service", undefined, "", { formerName: "shop" }, ["shop:http"]],
-  ["running pods without an owner key", "-n team patch secret join", "unready", { hasOwner: false }, []],
-  ["hidden pods without an owner key", "{owner.team.etcd: ", "hidden", { hasOwner: false }, []],
-  ["a copied Secret, whose pods have never started", undefined, "stopped", { hasOwner: false }, []],
+const SHOP = { "shop-members:agent": 2384 };
+const SUBCHART = { releaseName: "shop" };
+const DISCOVERY = { mode: "discovery", releaseName: "shop", secretKeys: [] };
+const NO_OWNER = { secretKeys: ["QUORATE_JOIN_URL", "owner.production.etcd"] };
+
+test.for<[string, string | undefined, string, object, Record<string, number>]>([
+  ["another mode", "the mode of etcd is not cluster", "", {}, { "etcd:http": 8087 }],
+  ["a subchart with its former name", "fullnameOverride to shop.", "", SUBCHART, SHOP],
+  ["a subchart with its new name", undefined, "ready", SUBCHART, SHOP],
+  ["a new name for the Secret's owner", "rename shop to etcd", "", { secretKeys: ["owner.team.shop"] }, SHOP],
+  ["a discovery service with its former name", "rename shop to etcd", "", DISCOVERY, { "shop:http": 8087 }],
+  ["a parent with a web Service", undefined, "", DISCOVERY, { "shop:http": 80 }],
+  ["a parent with another etcd", undefined, "", SUBCHART, { "shop:client": 2379 }],
+  ["a Secret that does not exist yet", undefined, "", { secretKeys: [] }, {}],
+  ["running pods without an owner key", "-n team patch secret join", "unready", NO_OWNER, {}],
+  ["hidden pods without an owner key", "{owner.team.etcd: ", "hidden", NO_OWNER, {}],
+  ["a copied Secret, whose pods have never started", undefined, "stopped", NO_OWNER, {}],
 ])("for %s, the hook names this mistake: %s", async ([, reason, states, upgrade, services]) => {
   const mistake = await findMistake({ ...UPGRADE, ...upgrade }, pretend(states, { services }));
   expect(mistake ?? "none").toContain(reason ?? "none");

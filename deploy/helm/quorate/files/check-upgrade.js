@@ -6,34 +6,44 @@
  * The hook has no API rights, so it learns everything from DNS and from the agents. check-upgrade.yaml has its settings.
  */
 import { lookup, resolveSrv } from "node:dns/promises";
+import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Long enough for an election, for a cached DNS answer to expire, and for the agents to learn of a new size. */
 const PATIENCE_MS = 45_000;
 const REQUEST_TIMEOUT_MS = 10_000;
-const CLIENT_PORTS = { cluster: "client", discovery: "http" };
+const SECRET_FOLDER = "/etc/quorate/join";
 
 /**
  * Returns why the values do not fit the installed release, or undefined. Waiting would not change that.
- * @param upgrade The hook's settings, and `hasOwner`, which says whether the Secret names this release.
+ * @param upgrade The hook's settings, and `secretKeys`, which are the keys of the join URL's Secret.
  * @param network As `openNetwork` returns it.
  */
 export async function findMistake(upgrade, network) {
-  const { mode, name, formerName, namespace, secret, ownerKey, hasOwner } = upgrade;
-  const { hasPort } = network;
+  const { mode, name, releaseName, namespace, secret, secretKeys } = upgrade;
+  const { findPort } = network;
   // Helm would rewrite the clients' Service before Kubernetes rejects the rest.
-  if (await hasPort(name, CLIENT_PORTS[mode === "cluster" ? "discovery" : "cluster"]))
+  if (await findPort(name, mode === "cluster" ? "http" : "client"))
     return `the mode of ${name} is not ${mode}; check the release's name and your values`;
-  if (formerName && (await hasPort(formerName, CLIENT_PORTS[mode])) && !(await hasPort(name, CLIENT_PORTS[mode])))
-    return (
-      `it would rename ${formerName} to ${name}, which would start without its data; set this subchart's fullnameOverride ` +
-      `to ${formerName}, or to ${name} if you are adding a new subchart beside ${formerName}`
-    );
-  if (mode !== "cluster" || hasOwner) return undefined;
 
+  // Other charts have Services with the same names and ports called "client" or "http", so look for what only ours has.
+  const isInstalled = async (each) =>
+    mode === "cluster" ? findPort(`${each}-members`, "agent") : (await findPort(each, "http")) === 8087;
+  const prefix = `owner.${namespace}.`;
+  const owners = secretKeys.filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length));
+  const formerNames = (await isInstalled(name)) ? [] : [...owners, releaseName].filter(Boolean);
+  for (const former of formerNames)
+    if (await isInstalled(former))
+      return (
+        `it would rename ${former} to ${name}, which would start without its data; set fullnameOverride to ${former}. ` +
+        `If you are adding a subchart beside ${former}, set it to ${name} instead, and do not share a Secret`
+      );
+  if (mode !== "cluster" || owners.includes(name)) return undefined;
+
+  const ownerKey = prefix + name;
   // The pods of a release with a copied Secret have never started. Never advise to let them.
   const answers = await askMembers(network);
-  const isRunning = answers.some(({ answered }) => answered) || (await hasPort(`${name}-ready`, "status"));
+  const isRunning = answers.some(({ answered }) => answered) || (await findPort(`${name}-ready`, "status"));
   if (!isRunning) return undefined;
   // The key's value does not matter. Helm would escape the double quotes of an empty one when it shows this log.
   const patch = `stringData: {${ownerKey}: owner}`;
@@ -60,9 +70,13 @@ export async function findObstacle({ name, replicas, revisionPort }, network) {
   const surplus = serving.filter((pod) => getOrdinal(pod) >= replicas);
   const resize = `first run \`quorate resize ${replicas}\``;
   if (surplus.length > 0) return `it would delete the pods of the members ${surplus.join(", ")}; ${resize}`;
-  const size = isCutOff ? replicas : await readSize(serving[0], network);
+  // A gauge that is missing is NaN, which passes both comparisons.
+  const metrics = isCutOff ? "" : (await network.ask(serving[0], "/metrics")).text;
+  const voters = readGauge(metrics, "quorate_agent_voters");
+  const size = readGauge(metrics, "quorate_agent_wanted_voters");
+  if (Math.min(voters, size) > replicas) return `the cluster has ${voters} voters, which all need a pod; ${resize}`;
   if (size < replicas) return `the cluster's size is ${size}, so more pods would never become ready; ${resize}`;
-  const restartsNothing = await network.hasPort(`${name}-ready`, revisionPort);
+  const restartsNothing = await network.findPort(`${name}-ready`, revisionPort);
   if (restartsNothing || replicas === 1) return undefined;
 
   // The agent of a terminating pod looks healthy until its preStop hook ends, but the Service no longer lists it.
@@ -84,12 +98,7 @@ async function askMembers(network) {
   return Promise.all(pods.map((pod) => network.ask(pod, "/readyz")));
 }
 
-/** Returns the number of voters that the cluster wants, or NaN if the agent does not say. */
-async function readSize(pod, network) {
-  const { text } = await network.ask(pod, "/metrics");
-  return Number(/^quorate_agent_wanted_voters (\d+)$/m.exec(text)?.[1]);
-}
-
+const readGauge = (metrics, name) => Number(new RegExp(`^${name} (\\d+)$`, "m").exec(metrics)?.[1]);
 const getOrdinal = (pod) => Number(pod.split("-").at(-1));
 
 /** Waits for a DNS query, and returns no records if the name does not exist. */
@@ -103,15 +112,15 @@ async function orNone(query) {
 }
 
 function openNetwork({ name, domain }) {
-  const findPort = (service, port) => orNone(resolveSrv(`_${port}._tcp.${service}.${domain}`));
+  const findRecords = (service, port) => orNone(resolveSrv(`_${port}._tcp.${service}.${domain}`));
   const findAddresses = async (host) =>
     (await orNone(lookup(`${host}.${domain}.`, { all: true }))).map(({ address }) => address);
   const listMembers = async () =>
-    (await findPort(`${name}-members`, "status")).map((record) => record.name.split(".")[0]).toSorted();
+    (await findRecords(`${name}-members`, "status")).map((record) => record.name.split(".")[0]).toSorted();
 
   return {
-    /** Whether a Service has a port of that name. A headless Service also needs a pod for that. */
-    hasPort: async (service, port) => (await findPort(service, port)).length > 0,
+    /** Returns the number of a Service's named port, or undefined. A headless Service also needs a pod with that port. */
+    findPort: async (service, port) => (await findRecords(service, port))[0]?.port,
 
     /** Returns the names of all pods that have an address. */
     listMembers,
@@ -147,8 +156,8 @@ function reject(reason) {
 }
 
 async function main() {
-  // Kubernetes leaves OWNER unset if the key is missing.
-  const upgrade = { ...JSON.parse(process.env.UPGRADE), hasOwner: "OWNER" in process.env };
+  const upgrade = JSON.parse(process.env.UPGRADE);
+  upgrade.secretKeys = upgrade.mode === "cluster" ? readdirSync(SECRET_FOLDER) : [];
   const network = openNetwork(upgrade);
   const mistake = await findMistake(upgrade, network);
   if (mistake !== undefined) reject(mistake);

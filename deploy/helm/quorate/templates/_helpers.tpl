@@ -84,12 +84,3 @@ volumeClaimTemplates:
       resources:
         requests: { storage: {{ $persistence.size }} }
 {{- end }}
-
-{{/*
-A port's name with a hash of the members' pod template. Without API rights, DNS is the only way for the check before an
-upgrade to see that the template stays the same, and that no pod will restart.
-*/}}
-{{- define "quorate.revisionPort" -}}
-{{- $statefulSet := include (print .Template.BasePath "/cluster/statefulset.yaml") . | fromYaml -}}
-revision-{{ toJson $statefulSet.spec.template | sha256sum | trunc 16 }}
-{{- end }}

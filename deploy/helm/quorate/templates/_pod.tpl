@@ -4,7 +4,7 @@ automountServiceAccountToken: false
 # Kubernetes would add variables such as ETCD_PORT for each Service, which look like settings.
 enableServiceLinks: false
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- /* Parent charts list their pull secrets either as names or as objects. */}}
+{{- /* Other charts list their pull secrets either as names or as objects. */}}
 {{- $pullSecrets := list }}
 {{- range concat ((.Values.global).imagePullSecrets | default list) (.Values.imagePullSecrets | default list) }}
 {{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
@@ -19,7 +19,7 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 
 {{- define "quorate.podMetadata" -}}
 {{- $own := include "quorate.selectorLabels" . | fromYaml -}}
-labels: {{- merge $own .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+labels: {{- merge $own (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
 {{- with .Values.podAnnotations }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -49,7 +49,7 @@ topologySpreadConstraints:
 {{- end }}
 
 {{- define "quorate.container" -}}
-{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry }}
+{{- $registry := (.Values.global).imageRegistry | default .Values.image.registry | default "" | trimSuffix "/" }}
 {{- $repository := .Values.image.repository | default "quorate-etcd" -}}
 image: "{{ list $registry $repository | compact | join "/" }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}

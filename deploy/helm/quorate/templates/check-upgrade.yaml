@@ -2,15 +2,14 @@
 {{- $isCluster := eq .Values.mode "cluster" }}
 {{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
 {{- $upgrade := dict "mode" .Values.mode "name" (include "quorate.name" .) "namespace" .Release.Namespace "domain" $domain }}
-{{- /* Up to 0.6, a subchart was named after the release alone. */}}
-{{- if not (or .Chart.IsRoot .Values.fullnameOverride) }}
-{{- $_ := set $upgrade "formerName" .Release.Name }}
+{{- /* Up to 0.6, that was the default name of a subchart too. With fullnameOverride, a subchart says which name it means. */}}
+{{- if or .Chart.IsRoot (not .Values.fullnameOverride) }}
+{{- $_ := set $upgrade "releaseName" .Release.Name }}
 {{- end }}
 {{- if $isCluster }}
 {{- $_ := set $upgrade "replicas" .Values.cluster.replicas }}
 {{- $_ := set $upgrade "revisionPort" (include "quorate.revisionPort" .) }}
 {{- $_ := set $upgrade "secret" .Values.cluster.existingSecret }}
-{{- $_ := set $upgrade "ownerKey" (include "quorate.ownerKey" .) }}
 {{- end }}
 apiVersion: batch/v1
 kind: Job
@@ -41,9 +40,11 @@ spec:
           env:
             - name: UPGRADE
               value: {{ toJson $upgrade | quote }}
-            {{- if $isCluster }}
-            - name: OWNER
-              valueFrom:
-                secretKeyRef: { name: {{ quote $upgrade.secret }}, key: {{ $upgrade.ownerKey }}, optional: true }
-            {{- end }}
+          {{- if $isCluster }}
+          volumeMounts: [{ name: join, mountPath: /etc/quorate/join, readOnly: true }]
+      volumes:
+        # The hook only reads the names of the keys. The Secret may not exist before the first installation.
+        - name: join
+          secret: { secretName: {{ quote $upgrade.secret }}, optional: true, defaultMode: 0400 }
+          {{- end }}
 {{- end }}

@@ -45,7 +45,7 @@ owner.{{ .Release.Namespace }}.{{ include "quorate.name" . }}
 - name: QUORATE_DISCOVERY_FALLBACK
   value: wait
 - name: QUORATE_TLS_SAN
-  value: {{ concat $serviceNames .Values.cluster.tlsSan | join "," | quote }}
+  value: {{ concat $serviceNames (.Values.cluster.tlsSan | default list) | join "," | quote }}
 - name: QUORATE_BACKUP_TO
   value: {{ .Values.cluster.backup.to | default "/var/lib/quorate/backups" | quote }}
 {{- end }}

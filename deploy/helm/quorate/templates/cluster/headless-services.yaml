@@ -28,6 +28,7 @@ spec:
   selector: {{- include "quorate.selectorLabels" . | nindent 4 }}
   ports:
     - { name: status, port: 2385 }
-    # Nothing listens here. Only the name matters.
-    - { name: {{ include "quorate.revisionPort" . }}, port: 9 }
+    # DNS only has this port if a pod has it too, which is not the case after an upgrade that has failed halfway.
+    {{- $revisionPort := include "quorate.revisionPort" . }}
+    - { name: {{ $revisionPort }}, port: 9, targetPort: {{ $revisionPort }} }
 {{- end }}

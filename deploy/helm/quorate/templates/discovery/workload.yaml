@@ -8,7 +8,7 @@
 {{- fail "discovery.store.existingSecret needs discovery.store.endpoints" }}
 {{- end }}
 {{- /* `quorate new --signed` puts this server into the join URL, so it must not be the pod's loopback address. */}}
-{{- $env := merge (dict) .Values.env (dict "QUORATE_SERVER" (include "quorate.publicUrl" .)) }}
+{{- $env := mergeOverwrite (dict "QUORATE_SERVER" (include "quorate.publicUrl" .)) (.Values.env | default dict) }}
 apiVersion: apps/v1
 kind: {{ $hasVolume | ternary "StatefulSet" "Deployment" }}
 metadata:
