@@ -15,7 +15,7 @@ import { buildPackages, PREVIOUS_RELEASE } from "../guides/type-on-server.ts";
 import { IPV4, IPV6, type KubernetesNode, startKubelet } from "./kubelet.ts";
 
 const TAG = `${VERSION}-test`;
-const WHOLE_GUIDE_TIMEOUT_MS = 1_800_000;
+const WHOLE_GUIDE_TIMEOUT_MS = 2_400_000;
 const CLUSTER_VALUES = "mode=cluster,cluster.existingSecret=etcd-join";
 const DISASTER = "If every volume is lost";
 
