@@ -5,6 +5,7 @@ import { html, raw } from "hono/html";
 import { Marked, type Tokens } from "marked";
 import type { Lane } from "#lib/limits/scheduler.ts";
 import { copyable, type Markup } from "./components.ts";
+import { parseConsoleBlock } from "./console-block.ts";
 import { getDocuments, getPictures, toPageName } from "./documents.ts";
 import { CALLOUT_MARKER, type OutlinePart, parseOutline, toPlainText } from "./outline.ts";
 import { getRelativeRoot, type Link, type PageContent, renderPageResponse } from "./page.ts";
@@ -252,11 +253,8 @@ function renderCode({ text, lang }: Tokens.Code): Markup {
 
 /** Separates commands from output. The style sheet draws the prompt, and the Copy button takes only the commands. */
 function renderConsole(text: string): Markup {
-  const marked = escapeHtml(text).replaceAll(
-    /^\$ (.*(?:\n&gt;(?: .*)?$)*)/gm,
-    (_match, command: string) => `<kbd>${command.replaceAll(/\n&gt; ?/g, "\n")}</kbd>`,
-  );
-  return raw(`<samp>${marked}</samp>`);
+  const steps = parseConsoleBlock(text).map(({ command, output }) => html`<kbd>${command}</kbd>${output}`);
+  return html`<samp>${steps}</samp>`;
 }
 
 function escapeHtml(text: string): string {

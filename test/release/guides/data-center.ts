@@ -120,8 +120,10 @@ function createTerminal(name: string, getShell: () => Shell): Terminal {
   };
   return {
     follow,
-    type: (command, expected = "") =>
-      follow(["```console", `$ ${command.replaceAll("\n", "\n> ")}`, expected, "```"].join("\n")),
+    type(command, expected = "") {
+      const asOne = command.includes("\n") ? `{\n${command.replaceAll(/^/gm, "  ")}\n}` : command;
+      return follow(["```console", `$ ${asOne}`, expected, "```"].join("\n"));
+    },
     async read(command) {
       const printed = await getShell().run(command);
       record(name, command, printed);

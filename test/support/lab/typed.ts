@@ -1,6 +1,7 @@
 /** Extracts commands, their expected output, and files from documents. See test/release/guides/README.md. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseConsoleBlock } from "#net/web/console-block.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 /** This page needs a terminal, so `up.test.ts` runs its commands. */
@@ -14,6 +15,8 @@ const SITES = ["server", "machines", "kubelet", "workstation"] as const;
 const STEP =
   /^```(?:console|(?:js|ts|sh|ini|yaml|hcl)\n(?:\/\/|#) ([\w.-]+\.\w+))\n([^]*?)^```|^<!-- test: ([^]*?)\s-->/gm;
 const WAIT = / +# repeat until ready$/;
+/** The pages put a remark below its command, because an interactive zsh would take it for arguments. */
+const REMARK_BELOW = /\n(# (?:repeat until ready|runs until Ctrl-C))$/gm;
 /** Recognises the usual commands that change or start something. */
 const CHANGE =
   /\b(?:put|set|add|remove|promote|enable|create|apply|patch|delete|new|adopt|leave|recover|resize|kill|(?:re)?start|stop) |\/new\b|-X |&$/;
@@ -29,15 +32,10 @@ export interface DocumentCommand {
   readonly isWait: boolean;
 }
 
-/** Splits a block into commands. `$ ` begins a command and `> ` continues it. All other lines are its output. */
 function parseCommands(block: string): DocumentCommand[] {
-  return block.split(/^\$ /m).flatMap((part) => {
-    if (part === "") return [];
-    const lines = part.trimEnd().split("\n");
-    const end = lines.findIndex((line, index) => index > 0 && !line.startsWith("> "));
-    const command = lines.slice(0, end === -1 ? undefined : end).map((line) => line.replace(/^> /, ""));
-    return [toDocumentCommand(command.join("\n"), end === -1 ? "" : lines.slice(end).join("\n"))];
-  });
+  return parseConsoleBlock(block.replaceAll(REMARK_BELOW, " $1")).map(({ command, output }) =>
+    toDocumentCommand(command.trimEnd(), output.slice(1).trimEnd()),
+  );
 }
 
 function toDocumentCommand(text: string, expected: string): DocumentCommand {

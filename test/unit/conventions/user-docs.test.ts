@@ -44,6 +44,12 @@ test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", (
   expect(userDocs.filter((file) => read(file).includes("\n\n> **"))).toEqual([]);
 });
 
+// In an interactive zsh, # does not begin a comment.
+test("every command can be pasted from the Markdown: none has a `>` prompt, or a comment on its line", () => {
+  const blocks = userDocs.flatMap((file) => read(file).match(/^ *```(?:console|sh)\b[^]*?^ *```/gm) ?? []);
+  expect(blocks.filter((block) => /^ *>(?: |$)|\S +# /m.test(block))).toEqual([]);
+});
+
 test("the user docs name no tests but the examples", () => {
   const named = userDocs.flatMap((file) =>
     [

@@ -31,8 +31,16 @@ test.for([
   ["a block's remark is hidden", "```sh not typed: root\na <b\n```", block("a &lt;b", "Copy")],
   [
     "commands lose their prompts",
-    "```console\n$ a \\\n>\n>   b\nc\n> d\n```",
-    block("<samp><kbd>a \\\n\n  b</kbd>\nc\n&gt; d</samp>", "Copy the commands"),
+    "```console\n$ a \\\n  b\nc\n> d\n```",
+    block("<samp><kbd>a \\\n  b</kbd>\nc\n&gt; d</samp>", "Copy the commands"),
+  ],
+  [
+    "a loop and a here-document are each one command",
+    "```console\n$ for a in b; do\n  c\ndone\nd\n$ cat << EOF\n\nEOF\ne\n```",
+    block(
+      "<samp><kbd>for a in b; do\n  c\ndone</kbd>\nd\n<kbd>cat &lt;&lt; EOF\n\nEOF</kbd>\ne</samp>",
+      "Copy the commands",
+    ),
   ],
 ] as const)("in rendered Markdown, %s", async ([, source, expected]) => {
   const { content } = await renderMarkdown(source, resolveLink);
