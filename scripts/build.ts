@@ -6,7 +6,6 @@ import { globSync, rmSync, writeFileSync } from "node:fs";
 import { join, parse } from "node:path";
 import { type BuildOptions, build } from "rolldown";
 import { dts } from "rolldown-plugin-dts";
-import { findLateChunks } from "./late-chunks.ts";
 import { formatLicenses } from "./licenses.ts";
 import { root } from "./tools.ts";
 
@@ -140,9 +139,6 @@ const bundles = await build([
 ]);
 
 const chunks = bundles.flatMap(({ output }) => output.filter((file) => file.type === "chunk"));
-const lateCode = Object.fromEntries(findLateChunks(chunks).map(({ fileName, code }) => [fileName, code]));
-writeFileSync(join(OUTPUT, "late-chunks.json"), JSON.stringify(lateCode));
-
 const packages = chunks.flatMap(({ moduleIds }) => moduleIds.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
 writeFileSync(join(OUTPUT, "licenses.txt"), formatLicenses([...new Set(packages)].toSorted()));
 

@@ -7,8 +7,7 @@ import { checkDataOwner } from "#etcd-core/data-dir/check-data-owner.ts";
 import { getDataPaths } from "#etcd-core/data-dir/data-paths.ts";
 import { getErrorMessage } from "#lib/errors.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
-import { loadLate } from "#lib/load-late.ts";
-import type { StatusPort } from "./api/status-port.ts";
+import { StatusPort } from "./api/status-port.ts";
 import { getAgentFolder } from "./member/data/data-location.ts";
 import { ChildProgram } from "./member/process/child-program.ts";
 import { withAgentLock } from "./member/process/orphan.ts";
@@ -63,7 +62,8 @@ export class Agent {
     if (!hasMember || !existsSync(folder)) checkDataOwner(config);
     if (hasJoinUrl) checkOwner(config.dataDir, [config.dataDir, folder]);
     if (hasJoinUrl) checkFirstStart(settings, signal);
-    const statusPort = await this.#openStatusPort();
+    const { statusAddress } = this.#command;
+    const statusPort = statusAddress && new StatusPort(statusAddress, () => this.#supervisor, logger);
     try {
       if (hasJoinUrl) return await this.#runWithJoinUrl(signal);
       return await withAgentLock(config.dataDir, logger, () =>
@@ -97,14 +97,6 @@ export class Agent {
   /** Sends a signal to the member. @returns the member's exit, or undefined if no member runs. */
   forward(signal: NodeJS.Signals): Promise<MemberExit> | undefined {
     return this.#program.forward(signal);
-  }
-
-  /** Opens the port for `--listen-status`. Without that flag, its code is not even loaded. */
-  async #openStatusPort(): Promise<StatusPort | undefined> {
-    const address = this.#command.statusAddress;
-    if (address === undefined) return undefined;
-    const loaded = await loadLate(() => import("./api/status-port.ts"));
-    return new loaded.StatusPort(address, () => this.#supervisor, this.#logger);
   }
 
   async #runWithJoinUrl(signal: AbortSignal): Promise<AgentOutcome> {

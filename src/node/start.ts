@@ -20,7 +20,7 @@ import type { ConnectTls } from "#net/client/dial.ts";
 import { restrictToDomain } from "#net/pki/client-tls.ts";
 import type { ClientTls, TlsSide } from "#net/pki/tls.ts";
 import type { Listener } from "#net/server/listener.ts";
-import { LazyUi } from "./api/ui/lazy-ui.ts";
+import type { UiOptions } from "./api/ui/ui.ts";
 import { V2Api } from "./api/v2/api.ts";
 import { createV3Api, type V3Api } from "./api/v3/api.ts";
 import { GRPC_OVERHEAD_BYTES } from "./api/v3/context.ts";
@@ -170,7 +170,7 @@ class MemberLifecycle {
       clientCertAuth: config.clientTls.clientCertAuth,
       registry,
       gateway: this.#openGateway(node, v3Api),
-      ui: this.#openUi(node, v3Api),
+      ui: this.#buildUiOptions(node, v3Api),
       setLogLevel: (level) => {
         this.#log.logger.level = level;
       },
@@ -225,8 +225,8 @@ class MemberLifecycle {
     });
   }
 
-  #openUi(node: RunningNode, v3Api: V3Api): LazyUi {
-    return new LazyUi({
+  #buildUiOptions(node: RunningNode, v3Api: V3Api): UiOptions {
+    return {
       node: node.v2,
       v3: node.v3.node,
       reports: () => node.reports.collect(),
@@ -235,7 +235,7 @@ class MemberLifecycle {
       mayWrite: this.#config.uiWrite,
       quotaBytes: this.#config.v3.quotaBytes,
       logger: this.#log.logger.child({ caller: "node/api/ui" }),
-    });
+    };
   }
 
   #openGrpc(v3Api: V3Api, api: V2Api): GrpcServer {

@@ -14,7 +14,6 @@ import { openDataDir } from "#etcd-core/data-dir/data-dir.ts";
 import { EnvironmentError, RefusedError, UsageError } from "#lib/errors.ts";
 import { describeFlags } from "#lib/flags/flags.ts";
 import { hideArguments, hideSecrets } from "#lib/hide-secrets.ts";
-import { loadLate } from "#lib/load-late.ts";
 import { ignoreOutputErrors } from "#lib/log/ignore-output-errors.ts";
 import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
@@ -26,6 +25,7 @@ import { type BootstrapTools, findProxyPeerUrls } from "#node/bootstrap/bootstra
 import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
+import { startProxy } from "#node/proxy/start.ts";
 import { startMember } from "#node/start.ts";
 import { logStartFailure } from "#node/start-failure.ts";
 import { type Command, printHelp } from "../support/command.ts";
@@ -213,8 +213,6 @@ async function startAsProxy(
   log: NodeLog,
   signal: AbortSignal,
 ): Promise<Serving> {
-  // Loaded on demand, so that members do not pay for it in memory.
-  const { startProxy } = await loadLate(() => import("#node/proxy/start.ts"));
   const source: ClusterSource = {
     findPeers: () => findProxyPeerUrls(config, createProxyTools(log, signal)),
     lookUpSrv: createSrvLookup(config),

@@ -3,6 +3,7 @@
 import { flushCompileCache } from "node:module";
 import { join } from "node:path";
 import type { Writable } from "node:stream";
+import { diagnoseZone } from "#cli/doctor/diagnose-zone.ts";
 import { SignInLink } from "#discovery/access/sign-in-link.ts";
 import { allowsSignInLink } from "#discovery/config/allows-sign-in-link.ts";
 import {
@@ -14,7 +15,6 @@ import {
 import { SHUTDOWN_DEADLINE_MS, startServing } from "#discovery/server.ts";
 import { createServiceWording } from "#discovery/service-wording.ts";
 import { checkOwner } from "#lib/files/check-owner.ts";
-import { loadLate } from "#lib/load-late.ts";
 import { writeUnlessStalled } from "#lib/log/ignore-output-errors.ts";
 import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
@@ -67,10 +67,7 @@ export const serve: Command = {
     const serving = await startServing(options, logger, {
       ownsProcess: true,
       signInLink,
-      async diagnoseZone(zone) {
-        const doctor = await loadLate(() => import("#cli/doctor/diagnose-zone.ts"));
-        return doctor.diagnoseZone(zone, options.publicHost !== undefined, DNS_TIMEOUT_MS);
-      },
+      diagnoseZone: (zone) => diagnoseZone(zone, options.publicHost !== undefined, DNS_TIMEOUT_MS),
     });
     const systemd = new SystemdNotifier(process.env, logger);
     await systemd.notify("READY=1");

@@ -9,15 +9,14 @@ import {
   type TokenList,
 } from "#discovery-api/messages/admin-api.ts";
 import { boolean, integer, text } from "#lib/flags/flags.ts";
-import { loadLate } from "#lib/load-late.ts";
 import { EXTENSION, PURGE_FILTERS, TOKEN_FILTERS, withoutDefault } from "../rules/admin-parameters.ts";
 import type { Token, TokenCluster } from "../rules/cluster.ts";
 import { rejectMissingToken } from "../rules/cluster-rules.ts";
+import { createConsole } from "./console/console.ts";
 import {
   type App,
   type HttpContext,
   type HttpEnv,
-  type HttpHandler,
   type HttpMiddleware,
   type HttpServices,
   OWNER_KEY_HEADER,
@@ -60,6 +59,7 @@ export function adminRoutes(services: HttpServices): App {
     c.set("caller", services.access.authenticateAdmin(c.get("credentials")));
     return next();
   };
+  const consoleApp = createConsole(services);
   return new Hono<HttpEnv>()
     .get("/tokens", requireKey, (c) => listTokens(services, c))
     .all(allowOnly("GET, HEAD"))
@@ -72,7 +72,7 @@ export function adminRoutes(services: HttpServices): App {
     .all(allowOnly("GET, HEAD"))
     .post("/storage/purge", requireKey, (c) => purgeTokens(services, c))
     .all(allowOnly("POST"))
-    .all("/*", createLazyConsole(services));
+    .all("/*", (c) => consoleApp.fetch(c.req.raw, c.env));
 }
 
 /** Responds with one step of a search. */
@@ -142,14 +142,6 @@ async function purgeTokens({ discovery }: HttpServices, c: HttpContext): Promise
   const caller = given.confirm ? c.get("caller") : undefined;
   const { networks, next } = await discovery.evictor.purge(query, decodeCursor(given.cursor), caller);
   return respond({ networks, next: encodeCursor(next) });
-}
-
-function createLazyConsole(services: HttpServices): HttpHandler {
-  let loaded: Promise<App> | undefined;
-  return async (c) => {
-    loaded ??= loadLate(() => import("./console/console.ts")).then((it) => it.createConsole(services));
-    return (await loaded).fetch(c.req.raw, c.env);
-  };
 }
 
 function getToken(c: HttpContext): Token {

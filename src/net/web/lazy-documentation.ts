@@ -1,17 +1,15 @@
-/** Loads the documentation and its libraries at their first request, which most servers never get. */
+/** Reads the documentation at its first request, which most servers never get. */
 
 import type { IncomingMessage } from "node:http";
 import { html } from "hono/html";
 import { getLane, ownLane } from "#lib/limits/scheduler.ts";
-import { loadLate } from "#lib/load-late.ts";
 import { isUpgraded } from "#lib/start-thread.ts";
-import type { Documentation } from "./documentation.ts";
+import { Documentation } from "./documentation.ts";
 import { getRelativeRoot, type Link, renderPageResponse } from "./page.ts";
 
 export class LazyDocumentation {
   readonly #links: readonly Link[];
   readonly #base: string;
-  #loading: Promise<typeof import("./documentation.ts")> | undefined;
   #loaded: Documentation | undefined;
 
   /** Takes the same arguments as `Documentation`. */
@@ -21,11 +19,9 @@ export class LazyDocumentation {
   }
 
   /** Like `Documentation.respond`, but responds with 503 if an upgrade has replaced the files before they were read. */
-  async respond(url: string, incoming?: IncomingMessage): Promise<Response> {
-    this.#loading ??= loadLate(() => import("./documentation.ts"));
-    const module = await this.#loading;
+  respond(url: string, incoming?: IncomingMessage): Promise<Response> {
     if (this.#loaded === undefined && !isUpgraded()) {
-      const documentation = new module.Documentation(this.#links, this.#base);
+      const documentation = new Documentation(this.#links, this.#base);
       // The upgrade may have begun while the files were read.
       if (!isUpgraded()) this.#loaded = documentation;
     }

@@ -23,7 +23,7 @@ const INSTALLED_BYTES_MAX = 116e6;
 const RUNTIME = `node-${process.platform}-${process.arch}`;
 
 const PUBLISHED =
-  /^package\/(LICENSE|NOTICE|SECURITY\.md|CHANGELOG\.md|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/index\.(?:cjs|d\.c?ts)|dist\/late-chunks\.json|dist\/licenses\.txt|docs\/.+\.(?:md|png|svg)|migrations\/[^/]+\.sql|public\/.+)$/;
+  /^package\/(LICENSE|NOTICE|SECURITY\.md|CHANGELOG\.md|README\.md|package\.json|bin\/.+|deploy\/.+|dist\/[^/]+\.js|dist\/index\.(?:cjs|d\.c?ts)|dist\/licenses\.txt|docs\/.+\.(?:md|png|svg)|migrations\/[^/]+\.sql|public\/.+)$/;
 /** npm's errors for an unreachable registry. */
 const OFFLINE = /^npm error code (ECONN\w+|ENOTFOUND|EAI_AGAIN|ENETUNREACH|EHOSTUNREACH|ETIMEDOUT)$/m;
 

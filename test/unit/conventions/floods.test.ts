@@ -5,11 +5,11 @@
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { SmartRouter } from "hono/router/smart-router";
 import { expect, test, vi } from "vitest";
-import { History } from "#node/api/ui/history.ts";
 import { Ui, type UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Access } from "#node/api/ui/v2-keys.ts";
 import { FLOODS } from "#test/rigs/attacks/catalog.ts";
 import type { Flood } from "#test/rigs/attacks/floods/flood.ts";
+import { openApi } from "#test/unit/node/api/v3/support/open.ts";
 import { openHarness } from "../discovery/http/harness.ts";
 import { serveApi } from "../node/api/v2/support/serve.ts";
 import { read, tracked } from "./support/files.ts";
@@ -69,7 +69,7 @@ test("every route of a node's HTTP API and pages has a flood in node-floods.ts",
   await serveApi({ enableV2: true });
   expect(findRoutesWithoutFlood(api.mock.calls, listFloodedRoutes("filled-node"))).toEqual([]);
   const pages = vi.spyOn(SmartRouter.prototype, "add");
-  new Ui({} as UiOptions, {} as V2Access, new History()).close();
+  new Ui({ v3: openApi().node } as unknown as UiOptions, {} as V2Access).close();
   expect(findRoutesWithoutFlood(pages.mock.calls, listFloodedRoutes("filled-node"))).toEqual([]);
 });
 

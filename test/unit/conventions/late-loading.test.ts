@@ -42,10 +42,9 @@ const GUARDED = [
   "src/net/web/documents.ts",
 ];
 
-const LOADS =
-  /(?<!typeof |loadLate\(\(\) => )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;
+const LOADS = /(?<!typeof )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;
 
-test("a server loads its files at the start, or with loadLate or startThread", () => {
+test("a server loads its files at the start, or with startThread", () => {
   const loading = tracked.filter(
     (file) =>
       /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && findMatchingLines([file], LOADS).length > 0,

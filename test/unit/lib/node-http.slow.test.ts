@@ -12,9 +12,7 @@ function costlyModules(code: string): readonly string[] {
   return execFileSync(process.execPath, flags, { encoding: "utf8" }).match(/undici$|(?<= )tls$/gm) ?? [];
 }
 
-test("the node does not load undici, and ctl loads neither undici nor node:tls", () => {
+test("ctl loads neither undici nor node:tls", () => {
   expect(costlyModules('await import("node:tls"); await import("node:http")')).toEqual(["tls", "undici"]);
-  // The Prometheus client's entry point loads node:tls.
-  expect(costlyModules(load("node/start.ts"))).not.toContain("undici");
   expect(costlyModules(load("cli/ctl/ctl.ts"))).toEqual([]);
 });

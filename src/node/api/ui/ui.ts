@@ -28,10 +28,12 @@ import {
 } from "#net/web/page.ts";
 import { parseForm } from "#net/web/parse-form.ts";
 import { IncomingRequest, isEncrypted } from "../http/request.ts";
+import { type HeaderList, plainError } from "../http/response.ts";
+import { sendResponse } from "../http/send.ts";
 import type { V2Node } from "../v2/v2-node.ts";
 import { InProcessClient, type InProcessClientOptions } from "../v3/in-process-client.ts";
 import type { V3Node } from "../v3/v3-node.ts";
-import { type History, SAMPLE_INTERVAL_MS } from "./history.ts";
+import { History, SAMPLE_INTERVAL_MS } from "./history.ts";
 import { KEY_LENGTH_MAX, type KeyAccess, KeyAccessError } from "./key-access.ts";
 import { formatKeyText } from "./key-text.ts";
 import {
@@ -42,7 +44,6 @@ import {
   type UiPageContent,
 } from "./keys-page.ts";
 import { renderNodeStatusPage, type StatusView } from "./status-page.ts";
-import { UI_PREFIX } from "./ui-prefix.ts";
 import { type V2Access, V2Keys } from "./v2-keys.ts";
 import { V3Keys } from "./v3-keys.ts";
 
@@ -60,6 +61,11 @@ export interface UiOptions extends InProcessClientOptions {
 
 type UiContext = Context<{ Bindings: HttpBindings }>;
 
+/** The path under which a node serves its web UI. */
+export const UI_PREFIX = "/ui/";
+
+/** A longer URL is rejected before it is parsed. */
+const URL_LENGTH_MAX = 40_000;
 const STREAMS_MAX = 100;
 /** An editable value has up to 16,000 characters, and URL encoding can turn each into nine bytes. */
 const FORM_BYTES_MAX = 160_000;
@@ -77,7 +83,9 @@ export class Ui {
   readonly #v2: V2Access | undefined;
   readonly #links: readonly Link[];
   readonly #listener: ReturnType<typeof getRequestListener>;
-  readonly #history: History;
+  /** Sampled from the start, so that the charts are filled when a page opens. */
+  readonly #history = new History();
+  readonly #sampler = setInterval(() => this.#sample(), SAMPLE_INTERVAL_MS).unref();
   /** Each function ends the event stream of one open status page. */
   readonly #ends = new Set<() => void>();
   readonly #streams = new EventStreams({
@@ -86,9 +94,8 @@ export class Ui {
   });
 
   /** @param v2 Undefined if the v2 API is disabled. */
-  constructor(options: UiOptions, v2: V2Access | undefined, history: History) {
+  constructor(options: UiOptions, v2: V2Access | undefined) {
     this.#options = options;
-    this.#history = history;
     this.#node = options.node;
     this.#v2 = v2;
     this.#links = [
@@ -98,15 +105,37 @@ export class Ui {
       ["Documentation", "docs/"],
     ];
     this.#listener = getRequestListener(this.#createApp().fetch);
+    this.#sample();
   }
 
-  handle(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  /**
+   * Serves a request under `/ui/`.
+   * @param extra Headers that are added to every response.
+   */
+  handle(incoming: IncomingMessage, outgoing: ServerResponse, extra: HeaderList): void {
+    if ((incoming.url ?? "").length > URL_LENGTH_MAX) {
+      const tooLong = plainError(414, `the URL is too long; the limit is ${URL_LENGTH_MAX} characters`);
+      sendResponse(outgoing, tooLong, extra);
+      return;
+    }
+    for (let at = 0; at < extra.length; at += 2) outgoing.setHeader(extra[at] ?? "", extra[at + 1] ?? "");
     void this.#listener(incoming, outgoing);
   }
 
-  /** Ends the live updates of open pages. */
+  /** Ends the sampling, and the live updates of open pages. */
   close(): void {
+    clearInterval(this.#sampler);
     for (const end of this.#ends) end();
+  }
+
+  #sample(): void {
+    const { kv, backend } = this.#options.v3.machine;
+    this.#history.add({
+      at: performance.now(),
+      size: backend.size,
+      changes: kv.revision,
+      reads: kv.counts.ranges,
+    });
   }
 
   #createApp(): Hono<{ Bindings: HttpBindings }> {

@@ -48,8 +48,7 @@ import {
   sendStream,
 } from "../http/send.ts";
 import { Passwords } from "../passwords.ts";
-import type { LazyUi } from "../ui/lazy-ui.ts";
-import { UI_PREFIX } from "../ui/ui-prefix.ts";
+import { UI_PREFIX, Ui, type UiOptions } from "../ui/ui.ts";
 import type { Gateway } from "../v3/gateway/gateway.ts";
 import { createApiMetrics } from "./api-metrics.ts";
 import { V2AuthStore } from "./auth/auth-store.ts";
@@ -77,8 +76,8 @@ export interface V2ApiOptions {
   readonly registry: Registry;
   /** Serves `/v3/`, if enabled. */
   readonly gateway: Gateway | undefined;
-  /** Serves `/ui/`, if enabled. */
-  readonly ui: LazyUi | undefined;
+  /** For the pages under `/ui/`. Without them, there are no pages. */
+  readonly ui: UiOptions | undefined;
   /** `PUT /config/local/log`. */
   readonly setLogLevel: (level: LogLevel) => void;
   readonly logger: Logger;
@@ -89,12 +88,11 @@ type Routes = readonly (readonly [path: string, handler: Handler])[];
 
 export class V2Api {
   readonly #gateway: Gateway | undefined;
-  readonly #ui: LazyUi | undefined;
+  readonly #ui: Ui | undefined;
   readonly #logger: Logger;
   readonly #access: HostAndOriginPolicy;
   readonly #warnAboutHost = createThrottledLog((fields, msg) => this.#logger.warn(fields, msg));
   readonly #passwords = new Passwords(DEFAULT_COST);
-  readonly #authorizer: Authorizer;
   readonly #keys: KeysHandler | undefined;
   readonly #clientRouter: RegExpRouter<Handler>;
   readonly #metricsRouter: RegExpRouter<Handler>;
@@ -108,11 +106,10 @@ export class V2Api {
     const store = new V2AuthStore(node, this.#passwords, logger);
     const authorizer = new Authorizer(store, this.#passwords, options.clientCertAuth, logger);
     this.#gateway = options.gateway;
-    this.#ui = options.ui;
     this.#logger = logger;
     this.#access = new HostAndOriginPolicy(options.cors, options.hostWhitelist);
-    this.#authorizer = authorizer;
     this.#keys = enableV2 ? new KeysHandler({ node, authorizer, metrics, logger }) : undefined;
+    this.#ui = options.ui && new Ui(options.ui, this.#keys && { authorizer, keys: this.#keys });
 
     const health = { node, metrics, logger };
     const v3Health: Routes = [
@@ -209,8 +206,7 @@ export class V2Api {
         whenRoom: (bytes, work) => runWhenClientHasRoom(outgoing, bytes, extra, work),
       });
     } else if (this.#ui !== undefined && `${path}/`.startsWith(UI_PREFIX)) {
-      const v2 = keys && { authorizer: this.#authorizer, keys };
-      if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, v2, extra);
+      if (path.startsWith(UI_PREFIX)) this.#ui.handle(incoming, outgoing, extra);
       else sendResponse(outgoing, redirect(request.method, UI_PREFIX, query), extra);
     } else if (this.#ui !== undefined && path === "/" && isFromBrowser(request)) {
       sendResponse(

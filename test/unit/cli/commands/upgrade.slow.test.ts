@@ -63,7 +63,7 @@ async function request(url: string, body?: object): Promise<string> {
   return `${response.status} ${await response.text()}`;
 }
 
-/** Uses each feature whose code a node evaluates on demand. */
+/** Uses each feature whose code a node might load on demand. */
 async function expectFullService(url: string): Promise<void> {
   for (const path of ["/ui/", `/ui/assets/${getAssetName("page.css")}`, "/metrics"])
     expect(await request(url + path)).toMatch(/^200 /);

@@ -113,12 +113,12 @@ export class Gateway {
     const route = this.#routes.get(path);
     const upgrade = takeUpgrade(incoming, outgoing);
     if (upgrade !== undefined)
-      this.#webSockets
-        .accept(upgrade, (opened) => this.#serveWebSocket(incoming, opened, route))
-        .catch((error: unknown) => {
-          logBug(this.#options.logger, `WebSocket ${path}`, error);
-          upgrade.socket.destroy();
-        });
+      try {
+        this.#webSockets.accept(upgrade, (opened) => this.#serveWebSocket(incoming, opened, route));
+      } catch (error) {
+        logBug(this.#options.logger, `WebSocket ${path}`, error);
+        upgrade.socket.destroy();
+      }
     else if (route === undefined) sendResponse(outgoing, this.#dialect.notFound, extra);
     else if (incoming.method !== "POST") sendResponse(outgoing, this.#dialect.wrongMethod, extra);
     else this.#serveHttp(incoming, outgoing, route, extra);

@@ -6,10 +6,9 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { Readable, Writable } from "node:stream";
-import type { WebSocket, WebSocketServer } from "ws";
+import { type WebSocket, WebSocketServer } from "ws";
 import { getBudgetAccount } from "#lib/limits/memory-budget.ts";
 import { getLane } from "#lib/limits/scheduler.ts";
-import { loadLate } from "#lib/load-late.ts";
 import type { Upgrade } from "#net/server/upgrade.ts";
 
 export interface WebSocketStream {
@@ -29,22 +28,22 @@ const NEWLINE = Buffer.from("\n");
  */
 const PIECE_BYTES = 512;
 const BEARER = "Bearer";
-/** A closure in its place would keep the variables around it, and with them the upgrade request. */
-const ignore = (): void => undefined;
 
 export class WebSockets {
-  readonly #messageBytesMax: number;
-  #server: WebSocketServer | undefined;
+  readonly #server: WebSocketServer;
 
   /** @param messageBytesMax A client that sends a larger message is disconnected with close code 1009. */
   constructor(messageBytesMax: number) {
-    this.#messageBytesMax = messageBytesMax;
+    this.#server = new WebSocketServer({
+      noServer: true,
+      clientTracking: false,
+      perMessageDeflate: false,
+      maxPayload: messageBytesMax,
+      handleProtocols: (protocols) => (protocols.has(BEARER) ? BEARER : false),
+    });
   }
 
-  async accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): Promise<void> {
-    // Ignore errors until the library has added its own listener. A `close` event follows every error.
-    socket.on("error", ignore);
-    this.#server ??= await openServer(this.#messageBytesMax);
+  accept({ request, socket, head }: Upgrade, open: (stream: WebSocketStream) => void): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => open(createStream(webSocket, socket)));
   }
 }
@@ -98,18 +97,6 @@ function createStream(webSocket: WebSocket, socket: Upgrade["socket"]): WebSocke
   webSocket.on("error", () => undefined);
   webSocket.on("close", () => body.destroy());
   return { incoming, body };
-}
-
-/** The library is loaded on first use, because it pulls in Node's whole web client (see `lib/node-http.ts`). */
-async function openServer(messageBytesMax: number): Promise<WebSocketServer> {
-  const { WebSocketServer: Server } = await loadLate(() => import("ws"));
-  return new Server({
-    noServer: true,
-    clientTracking: false,
-    perMessageDeflate: false,
-    maxPayload: messageBytesMax,
-    handleProtocols: (protocols) => (protocols.has(BEARER) ? BEARER : false),
-  });
 }
 
 /**

@@ -8,7 +8,6 @@ import { connect as connectHttp2 } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
-import { LazyUi } from "#node/api/ui/lazy-ui.ts";
 import type { UiOptions } from "#node/api/ui/ui.ts";
 import type { V2Api } from "#node/api/v2/api.ts";
 import type { LeaseTimes } from "#node/api/v3/v3-node.ts";
@@ -43,7 +42,7 @@ async function serveUi(
 ): Promise<Served> {
   const v3 = openApi();
   const node = createOneMemberNode();
-  const ui = new LazyUi({
+  const ui: UiOptions = {
     node,
     v3: v3.node,
     methods: v3.api.methods,
@@ -53,8 +52,7 @@ async function serveUi(
     quotaBytes: Number.POSITIVE_INFINITY,
     logger: createLogger("debug", () => undefined),
     ...options,
-  });
-  onTestFinished(() => ui.close());
+  };
   const { url, api } = await serveApi({ ui, ...apiOptions }, node);
   return {
     url,

@@ -1,2 +1,0 @@
-/** The path under which a node serves its web UI. */
-export const UI_PREFIX = "/ui/";
