@@ -48,6 +48,12 @@ const FLAGS = {
       0,
       1_000_000,
     ),
+    "token-minutes": integer(
+      "How long its open tokens live; the attack begins anew after each such period",
+      1440,
+      3,
+      1440,
+    ),
     control: boolean("Judge delays against the same work at a second service that is not attacked"),
   },
 } as const;

@@ -1,13 +1,15 @@
 /** A service with `--public` on its real ports, in a network namespace that leaves this machine's network alone. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { globSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
 import type { StorageUse } from "#discovery-api/messages/admin-api.ts";
+import { formatBinarySize } from "#lib/bytes/binary-size.ts";
 import { type EtcdBinaries, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
 import { READY } from "#test/support/lab/etcd.ts";
 import type { Lab, Place } from "#test/support/lab/lab.ts";
 import { CLIENT_ADDRESS, Machine, openHub } from "#test/support/lab/machine.ts";
 import type { Program } from "#test/support/lab/program.ts";
+import { readMemoryBytes } from "#test/support/lab/rig/measure.ts";
 import { ATTACKER_RANGES, HOST, SERVICE_FILES_MAX, SERVICE_IPV6 } from "./addresses.ts";
 import { openMemoryGroup } from "./memory-group.ts";
 
@@ -20,6 +22,7 @@ export interface SiteOptions {
   readonly storageLimit: number;
   /** In MiB. 0 is no limit. */
   readonly memoryLimit: number;
+  readonly tokenMinutes: number;
   /** The program that runs the service. */
   readonly quorate: string;
 }
@@ -40,6 +43,8 @@ export interface Site extends SiteOptions {
   readStorage(): Promise<StorageUse>;
   /** Returns the sum of a metric's samples. */
   readMetric(name: string): Promise<number>;
+  /** Describes the memory, the descriptors and the files that the service holds now. */
+  describeResources(): string;
   /** Whether the kernel has killed the service for exceeding `memoryLimit`. */
   wasKilled(): boolean;
 }
@@ -64,6 +69,7 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     `--cert-file=${cert}`,
     `--key-file=${key}`,
     `--storage-limit=${options.storageLimit}`,
+    `--token-ttl=${options.tokenMinutes}m`,
   ];
   let etcdStore: Program | undefined;
   if (options.store === "etcd") {
@@ -97,6 +103,14 @@ export async function openSite(lab: Lab, etcd: EtcdBinaries, options: SiteOption
     operate: (...args) =>
       lab.ok(QUORATE, [...args, `--server=${LOCAL_URL}`, `--access-key-file=${keyFile}`], { place: hub }),
     readStorage: async () => JSON.parse(await get("/admin/storage?limit=1000")) as StorageUse,
+    describeResources() {
+      const memory = formatBinarySize(readMemoryBytes(service, "VmRSS"));
+      const descriptors = readdirSync(`/proc/${service.pid}/fd`).length;
+      const files = globSync(["service/registry.db{,-wal}", "store/member/snap/db"], { cwd: lab.dir })
+        .toSorted()
+        .map((file) => `${basename(file)} ${formatBinarySize(statSync(join(lab.dir, file)).size)}`);
+      return [`${memory} resident`, `${descriptors} descriptors`, ...files].join(", ");
+    },
     wasKilled: () => (group?.countKills() ?? 0) > 0,
     async readMetric(name) {
       const counters = (await get("/metrics")).matchAll(new RegExp(`^${name}\\S* (\\d+)`, "gm"));

@@ -30,6 +30,8 @@ const REPLACEMENT_INTERVAL_MS = 30_000;
 /** The control's users start this much later, so that their work falls between that of the other users. */
 const CONTROL_OFFSET_MS = 15_000;
 const QUIET_MS_MAX = 60_000;
+/** Enough for the service to notice that the attacker's connections have closed. */
+const SETTLE_MS = 5000;
 /** Longer than a front end needs to notice an outage, after which it rejects requests at once. */
 const FROZEN_MS = 10_000;
 /** How much longer than its base line a boot or a replacement may take. */
@@ -86,7 +88,7 @@ class PublicSoak {
 
   /** @throws Error if a check has failed. */
   async run(
-    { minutes, store, storageLimit, memoryLimit }: SoakOptions,
+    { minutes, tokenMinutes, store, storageLimit, memoryLimit }: SoakOptions,
     control: Users | undefined,
   ): Promise<void> {
     const memory = memoryLimit === 0 ? "no memory limit" : `a memory limit of ${memoryLimit} MiB`;
@@ -102,28 +104,48 @@ class PublicSoak {
     console.log("The quiet phase has begun.");
     const quiet = await this.#useService(this.#users, Math.min(QUIET_MS_MAX, minutes * 30_000));
 
-    const { attackerMachine, service } = this.#site;
+    const { service } = this.#site;
     for (const [name, { freezesStore = false }] of Object.entries(BURSTS))
       await this.#runBurst(name, freezesStore);
     const earlierEvictions = await this.#site.readMetric("quorate_memory_evictions_total");
-    const runner = new AttackRunner(this.#lab, attackerMachine);
-    const { attacked, report, cpuShare, peakBytes } = await runner.run("tactics", [service], () => {
-      console.log("The attack has begun.");
-      return Promise.all([
-        this.#useService(this.#users, minutes * 60_000),
-        control && pause(CONTROL_OFFSET_MS).then(() => this.#useService(control, minutes * 60_000)),
-      ]);
-    });
-    await runner.close();
-    console.log(`${report}\nIt used ${Math.round(100 * cpuShare)} % of a core.`);
+    console.log(`Before the attack: ${this.#site.describeResources()}`);
+    let peakBytes = 0;
+    // The attacker's own tokens expire too, and it only creates them when it begins.
+    for (let leftMinutes = minutes; leftMinutes > 0 && service.running; leftMinutes -= tokenMinutes) {
+      const wave = await this.#runWave(Math.min(leftMinutes, tokenMinutes) * 60_000, control);
+      this.#compare(quiet, ...wave.attacked);
+      peakBytes = Math.max(peakBytes, wave.peakBytes);
+    }
 
-    this.#compare(quiet, ...attacked);
     await this.#describeMemory(peakBytes, earlierEvictions);
     if (service.running) {
       await this.#describeService();
       await this.#cleanUp();
     }
     if (this.#failures > 0) throw new Error(`${this.#failures} of the checks above have failed`);
+  }
+
+  /** Sends the whole mix of tactics beside the users, and shows what the service holds during and after that. */
+  async #runWave(durationMs: number, control: Users | undefined) {
+    const { attackerMachine, service } = this.#site;
+    const printResources = (moment: string): void => {
+      if (service.running) console.log(`${moment}: ${this.#site.describeResources()}`);
+    };
+    const runner = new AttackRunner(this.#lab, attackerMachine);
+    const wave = await runner.run("tactics", [service], async () => {
+      console.log("The attack has begun.");
+      const times = await Promise.all([
+        this.#useService(this.#users, durationMs),
+        control && pause(CONTROL_OFFSET_MS).then(() => this.#useService(control, durationMs)),
+      ]);
+      printResources("Under attack");
+      return times;
+    });
+    await runner.close();
+    console.log(`${wave.report}\nIt used ${Math.round(100 * wave.cpuShare)} % of a core.`);
+    await pause(SETTLE_MS);
+    printResources("After the attack");
+    return wave;
   }
 
   /** Records a failure. The run continues, so that it shows all of them. */
@@ -275,7 +297,7 @@ class PublicSoak {
     const purge = `token purge --larger-than ${sizeKib} --include-protected --yes`;
     const output = await this.#site.operate(...purge.split(" "));
     console.log(`quorate ${purge}\n  ${output.split("\n").at(-1)}`);
-    await this.#users.checkTokens();
+    await this.#users.checkTokens(this.#site.tokenMinutes * 60_000);
     await Promise.all([
       this.#users.boot(this.#bootstraps[0], { url: unusedUrl }),
       this.#users.replaceMember(),

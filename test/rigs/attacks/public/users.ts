@@ -1,5 +1,5 @@
 /** The service's real users: clusters that boot from open tokens, and a signed cluster that replaces members. */
-import { deepStrictEqual, strictEqual } from "node:assert/strict";
+import { deepStrictEqual, rejects, strictEqual } from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { toPageUrl } from "#discovery-api/client/signed/join-url.ts";
 import { must } from "#lib/assert.ts";
@@ -17,6 +17,8 @@ const SERVICE_URL = `https://${HOST}`;
 const STEADY = ["--heartbeat-interval=50", "--election-timeout=500", "--unsafe-no-fsync"];
 /** Machine numbers wrap around after this many, because they are part of an address. */
 const NUMBERS = 250;
+/** A token that expires about now may give either answer. */
+const EXPIRY_MARGIN_MS = 30_000;
 
 export interface Bootstrap {
   readonly protocol: "v2" | "v3";
@@ -27,7 +29,8 @@ export class Users {
   readonly #lab: Lab;
   readonly #hub: Place;
   readonly #etcd: EtcdBinaries;
-  readonly #completeUrls: string[] = [];
+  /** The URL of each complete token, and a time shortly before its creation. */
+  readonly #completeUrls = new Map<string, number>();
   #joinUrl = "";
   #hosts: readonly Host[] = [];
   #hostCount = 0;
@@ -84,7 +87,7 @@ export class Users {
       const name = `_etcd-server._tcp.${await this.#curl(place, `${url}?domain`)}`;
       const records = await this.#lab.ok("dig", ["+short", "SRV", name], { place });
       strictEqual(records.match(/^\d+ \d+ 238\d /gm)?.length, 3, `the SRV records are: ${records}`);
-      this.#completeUrls.push(url);
+      this.#completeUrls.set(url, startMs);
       return performance.now() - startMs;
     } finally {
       await Promise.all(members.map(({ program }) => program.stop("SIGKILL")));
@@ -127,10 +130,15 @@ export class Users {
     return tookMs;
   }
 
-  /** @throws Error unless every token still lists its members. */
-  async checkTokens(): Promise<void> {
-    for (const url of [toPageUrl(this.#joinUrl), ...this.#completeUrls])
-      strictEqual((await this.#listMembers(url)).length, 3, `${url} has lost members`);
+  /** @throws Error unless every token still lists its members, or is gone because it is older than `ttlMs`. */
+  async checkTokens(ttlMs: number): Promise<void> {
+    for (const [url, createdMs] of [[toPageUrl(this.#joinUrl), Infinity] as const, ...this.#completeUrls]) {
+      const leftMs = createdMs + ttlMs - performance.now();
+      if (leftMs > EXPIRY_MARGIN_MS)
+        strictEqual((await this.#listMembers(url)).length, 3, `${url} has lost members`);
+      else if (leftMs < -EXPIRY_MARGIN_MS)
+        await rejects(this.#listMembers(url), /error: 4(?:04|10)/, `${url} has not expired`);
+    }
   }
 
   async #provision(): Promise<Host> {
