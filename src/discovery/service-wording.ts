@@ -75,10 +75,7 @@ function buildBanner(options: ServeOptions, fields: LogFields, listening: string
     ],
     ["DNS", listenDns.length === 0 ? "off" : `${list("listen-dns")}, zone ${list("dns-zones")}`],
     ["Data", etcd === undefined ? data : formatFieldValue(fields["registry"])],
-    ...(access.generatesAdminKey
-      ? [["Console", `${url}/admin, with the key in ${access.adminKeyFile}`]]
-      : []),
-    ...(link === undefined ? [] : [["Console", listening + link.path]]),
+    ["Console", link === undefined ? describeConsole(options, url) : listening + link.path],
     ["Docs", `${url}/docs/`],
   ];
   const lines = [
@@ -95,4 +92,10 @@ function buildBanner(options: ServeOptions, fields: LogFields, listening: string
       : []),
   ];
   return { text: lines.join("\n"), isBanner: true };
+}
+
+/** Says how to reach the console without a sign-in link. */
+function describeConsole({ access }: ServeOptions, url: string): string {
+  if (access.adminKeyFile === undefined) return `off; ${url}/admin shows how to turn it on with --admin-key`;
+  return `${url}/admin, with ${access.generatesAdminKey ? "the" : "a"} key in ${access.adminKeyFile}`;
 }

@@ -219,10 +219,13 @@ export const SERVE_FLAGS = {
       placeholder: "NAME",
       each: parseDomain,
     }),
-    "dns-name-server-address": list("IP addresses of the name servers inside a zone", {
-      placeholder: "ADDRESS",
-      each: parseAddress,
-    }),
+    "dns-name-server-address": list(
+      "IP addresses of the name servers inside a zone; defaults to the address in --listen-dns, if it has just one",
+      {
+        placeholder: "ADDRESS",
+        each: parseAddress,
+      },
+    ),
     "dns-secondary": list("secondary servers, which receive NOTIFY messages and may transfer the zones", {
       placeholder: "ADDRESS[:PORT]",
       each: parseSecondary,
@@ -317,7 +320,9 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     dnsClientPort: values.dnsClientPort,
     dnsRateLimit: values.dnsRateLimit,
     dnsNameServers: values.dnsNameServer,
-    dnsNameServerAddresses: values.dnsNameServerAddress,
+    dnsNameServerAddresses: given.has("dns-name-server-address")
+      ? values.dnsNameServerAddress
+      : listOwnAddress(values),
     dnsSecondaries: values.dnsSecondary,
     dnsAllowTransfer: values.dnsAllowTransfer,
     /** Whether other name servers may copy the zones. */
@@ -325,6 +330,22 @@ export function readServeOptions(argv: readonly string[], environment: Environme
     logLevel: values.logLevel,
     logFormat: values.logFormat,
   };
+}
+
+/**
+ * Returns the one address at which other machines reach the DNS server, if the flags leave no doubt about it. A public
+ * service is often behind NAT, and front ends that share a store must all serve the same zone, so they get no default.
+ */
+function listOwnAddress({
+  listenDns,
+  public: publicHost,
+  store,
+}: FlagValues<MergedGroups<typeof SERVE_FLAGS>>): readonly string[] {
+  const hosts = [...new Set(listenDns.map(({ host }) => host))].filter((host) => !isLoopbackHost(host));
+  const [host = "", ...others] = hosts;
+  const isSpecific =
+    ipaddr.isValid(host) && !["unspecified", "linkLocal"].includes(ipaddr.parse(host).range());
+  return isSpecific && others.length === 0 && publicHost === "" && store === "sqlite" ? [host] : [];
 }
 
 /** Whether other machines can connect to the address without TLS. */

@@ -19,10 +19,7 @@ export function listServedZones(options: ServeOptions): readonly ServedZone[] {
   }));
 }
 
-/**
- * Warns about zones that lack the address of their own name server. The service cannot take it from `--listen-dns`,
- * because resolvers would prefer that address to the parent zone's, and it is wrong behind NAT or a load balancer.
- */
+/** Warns about zones that lack the address of their own name server, which `--listen-dns` does not always reveal. */
 export function warnAboutNameServers(options: ServeOptions, logger: Logger): void {
   const isLocal = options.listenDns.every(({ host }) => isLoopbackAddress(host));
   if (isLocal && !options.hasDnsSecondaries && options.publicHost === undefined) return;

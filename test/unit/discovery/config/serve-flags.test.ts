@@ -199,3 +199,18 @@ test("--rate-limit=0 lifts the limits per network, and --storage-limit still app
   const etcd = ["--store=etcd", "--store-endpoints=http://a:2379"];
   expect(readServeOptions(etcd, {})?.storageBytesMax).toBeUndefined();
 });
+
+test.for([
+  ["--listen-dns=10.0.1.10:53", ["10.0.1.10"]],
+  ["--listen-dns=127.0.0.1:53,[fd00::1]:53,[fd00::1]:8053", ["fd00::1"]],
+  ["--listen-dns=10.0.1.10:53 --dns-name-server-address=192.0.2.53", ["192.0.2.53"]],
+  ["--listen-dns=10.0.1.10:53 --dns-name-server-address=", []],
+  ["--listen-dns=0.0.0.0:53", []],
+  ["--listen-dns=:53", []],
+  ["--listen-dns=[fe80::1%eth0]:53", []],
+  ["--listen-dns=10.0.1.10:53,10.0.2.10:53", []],
+  ["--listen-dns=10.0.1.10:53 --public=discovery.example.com", []],
+  ["--listen-dns=10.0.1.10:53 --store=etcd --store-endpoints=http://10.0.1.11:2379", []],
+] as const)("with %s, the name server's addresses are %j", ([flags, addresses]) => {
+  expect(read(flags.split(" ")).dnsNameServerAddresses).toEqual(addresses);
+});

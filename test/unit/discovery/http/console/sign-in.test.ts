@@ -68,3 +68,12 @@ test("the terminal shows the link at the start, and the next one after each sign
     link.redeem(link.path.split("=")[1] ?? "");
   }
 });
+
+test.for([
+  ["--listen-http=http://0.0.0.0:1", "Console  off; http://127.0.0.1:1/admin shows how"],
+  ["--admin-key=admin.keys", "Console  http://127.0.0.1:1/admin, with a key in admin.keys"],
+] as const)("with %s, the banner has no link, but says how to reach the console", ([flag, row]) => {
+  const wording = createServiceWording(readOptions(flag));
+  const fields = { "listen-http": ["http://0.0.0.0:1"] };
+  expect(JSON.stringify(wording(MSG.serviceReady, fields, { level: "info", caller: "" }))).toContain(row);
+});
