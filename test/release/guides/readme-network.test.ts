@@ -30,19 +30,9 @@ infra4  10.0.1.14:2384  … healthy …
 …
 `;
 
-const MISTAKE = `$ quorate backup now
-…
-$ quorate ctl put /app/greeting hello; sleep 2; BEFORE=$(date -u +%FT%TZ); sleep 2
-OK
-$ quorate ctl del --prefix /app/
-1
-$ LAST=$(quorate ctl get none -w fields | awk '/"Revision"/ { print $3 }')
-$ quorate backup list 2> /dev/null | grep -c " $LAST "   # repeat until ready
-1
-$ bin/quorate() { quorate "$@" <<< yes; }
-`;
-
-const RESTORE = findInReadme(/^```console .*\n([^]*?)^```/gm).replace(/(?<=--time )\S+/, "$BEFORE");
+const [LOAD_SETTINGS = "", ...MISTAKE] = findInReadme(/^(\. \S+\n[^]*?)\n```/gm).split("\n");
+/** The block is pasted as a whole, and has one output. */
+const RESTORE = `$ {\n${MISTAKE.join("\n")}\n}\n${findInReadme(/^```text\n(…\n[^]*?)^```/gm)}`;
 
 /** Returns the first group of the pattern's only match. */
 function findInReadme(pattern: RegExp): string {
@@ -56,16 +46,18 @@ function typeSession(context: TestContext, session: string): ReturnType<typeof t
 }
 
 test("a destroyed machine is replaced and a mistake is undone, with the output that the README shows", async (context) => {
-  expect(await typeSession(context, DESTROY + MISTAKE + RESTORE)).toBeUndefined();
+  expect(await typeSession(context, DESTROY + RESTORE)).toBeUndefined();
 });
 
 test("the mistake can also be undone in the cluster that the README suggests for a laptop", async (context) => {
-  const start = `$ quorate up ${findInReadme(/`npm run up -- (.*?)`/g)} &> up.log &
+  // The README mentions a plain `npm run up` first, whose data must not be in the way.
+  const earlier = "$ quorate up --size 1 --data-dir quorate-up --exec true 2> /dev/null\n";
+  const start = `$ quorate up ${findInReadme(/^npm run up -- (.*)/gm)} &> up.log &
 $ grep -c 'Press Ctrl-C' up.log   # repeat until ready
 1
-$ ${findInReadme(/`(\. \S+)`/g)}
+$ ${LOAD_SETTINGS}
 `;
-  expect(await typeSession(context, start + MISTAKE + RESTORE)).toBeUndefined();
+  expect(await typeSession(context, earlier + start + RESTORE)).toBeUndefined();
 });
 
 test("the service for a LAN hands out its address in URLs and in DNS", async (context) => {
