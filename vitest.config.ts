@@ -1,4 +1,4 @@
-/** A test's folder says what it needs, and so decides its project. See "Tests" in CONTRIBUTING.md. */
+/** A test's folder says what it needs, and so decides its project. See docs/internals/testing.md. */
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";

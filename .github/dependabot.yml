@@ -1,4 +1,4 @@
-# Proposes updates for the exact versions in this repository. See "Dependencies" in CONTRIBUTING.md.
+# Proposes updates for the exact versions in this repository. See "Add a library" in docs/internals/libraries.md.
 version: 2
 updates:
   - package-ecosystem: npm

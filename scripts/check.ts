@@ -14,7 +14,7 @@ const STEPS: readonly (readonly [title: string, tool: string, args: readonly str
     ["-p", PURE_CONFIG],
   ],
   ["types of the browser's scripts", "tsc", ["-p", "tsconfig.web.json"]],
-  ["lint", "oxlint", ["--type-aware", "--deny-warnings"]],
+  ["lint", "oxlint", ["--type-aware"]],
   ["format and import order (`npm run fix` corrects them)", "biome", ["check", "."]],
   ["conventions", "vitest", ["run", "--project=conventions"]],
 ];

@@ -2,10 +2,10 @@
 import { basename } from "node:path";
 import { SCRIPTS } from "#cli/commands/completion.ts";
 import { MORE_HELP, QUORATE } from "#cli/run.ts";
+import { generateReferencePages } from "../generate-reference.ts";
 import { buildHelpBlocks } from "../reference/command-page.ts";
 import { toManPage } from "../reference/man-page.ts";
 import { prose } from "../reference/markdown.ts";
-import { generateReferencePages } from "../write-flags.ts";
 
 /** Returns the content of each file by its path below a `share` folder, such as /usr/local/share. */
 export async function generateShareFiles(version: string): Promise<ReadonlyMap<string, string>> {

@@ -1,8 +1,8 @@
-/** Rules for package.json and the lock file. See "Dependencies" in CONTRIBUTING.md. */
+/** Rules for package.json and the lock file. See "Add a library" in docs/internals/libraries.md. */
 import { isBuiltin } from "node:module";
 import { expect, test } from "vitest";
 import { UNBUNDLED } from "#scripts/package/unbundled.ts";
-import { read, tracked } from "./support/files.ts";
+import { projectFiles, read } from "./support/files.ts";
 
 type Versions = Readonly<Record<string, string>>;
 
@@ -23,7 +23,7 @@ const REQUIRE = /(?:\brequire|createRequire\([\w.]+\))(?:\.resolve)?\("([^"]+)"/
 
 /** Returns the sorted names of the packages that `src` loads with code that matches one of the patterns. */
 function findLoadedLibraries(...patterns: readonly RegExp[]): string[] {
-  const specifiers = tracked
+  const specifiers = projectFiles
     .filter((file) => /^src\/.*\.ts$/.test(file))
     .map(read)
     .flatMap((source) => patterns.flatMap((pattern) => [...source.matchAll(pattern)]))

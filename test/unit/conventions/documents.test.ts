@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { ROOT, read, tracked } from "./support/files.ts";
+import { projectFiles, ROOT, read } from "./support/files.ts";
 
-const documents = tracked.filter((file) => file.endsWith(".md"));
+const documents = projectFiles.filter((file) => file.endsWith(".md"));
 
 /** Returns the heading anchors that GitHub generates: lower case, with dashes for spaces and no punctuation. */
 function listAnchors(markdown: string): string[] {
@@ -48,7 +48,7 @@ test("files that documents name in code exist", () => {
 
 test("commands that documents and headers name exist", () => {
   const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
-  const named = [...documents, ...tracked.filter((file) => file.endsWith(".ts"))].flatMap((file) =>
+  const named = [...documents, ...projectFiles.filter((file) => file.endsWith(".ts"))].flatMap((file) =>
     [...read(file).matchAll(/`npm run ([\w:]+)/g)].map(([, name = ""]) => ({ file, name })),
   );
   expect(named.length).toBeGreaterThan(10);
@@ -88,9 +88,9 @@ test("every command in the documents is run by a test, or its block says why not
 
 test("every module of src has a README", () => {
   const folders = new Set(
-    tracked
+    projectFiles
       .filter((file) => /^src\/[\w-]+\/.*\.ts$/.test(file))
       .map((file) => file.split("/").slice(0, 2).join("/")),
   );
-  expect([...folders].filter((folder) => !tracked.includes(`${folder}/README.md`))).toEqual([]);
+  expect([...folders].filter((folder) => !projectFiles.includes(`${folder}/README.md`))).toEqual([]);
 });

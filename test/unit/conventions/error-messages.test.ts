@@ -1,10 +1,10 @@
 /** Checks the messages that the reference lists, and the pages that doctor recommends. */
 import { expect, test } from "vitest";
 import { extractCommands } from "#test/support/lab/typed.ts";
-import { read, tracked } from "./support/files.ts";
+import { projectFiles, read } from "./support/files.ts";
 
 const messages = read("docs/reference/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
-const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
+const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
 const isDoctor = (file: string): boolean => file.startsWith("src/cli/doctor/");
 
 test("every listed message is in quorate's code or is reproduced by a test", () => {

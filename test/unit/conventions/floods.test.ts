@@ -12,7 +12,7 @@ import type { Flood } from "#test/rigs/attacks/floods/flood.ts";
 import { openApi } from "#test/unit/node/api/v3/support/open.ts";
 import { openHarness } from "../discovery/http/harness.ts";
 import { serveApi } from "../node/api/v2/support/serve.ts";
-import { read, tracked } from "./support/files.ts";
+import { projectFiles, read } from "./support/files.ts";
 
 const listFloodedRoutes = (target: Flood["target"], isPeer = false): string[] =>
   Object.values(FLOODS)
@@ -41,7 +41,7 @@ function findRoutesWithoutFlood(
 
 /** Returns the first group of each match in a folder's code. */
 function findMatches(folder: string, pattern: RegExp): string[] {
-  const files = tracked.filter((file) => file.startsWith(folder) && file.endsWith(".ts"));
+  const files = projectFiles.filter((file) => file.startsWith(folder) && file.endsWith(".ts"));
   const names = files.flatMap((file) => [...read(file).matchAll(pattern)].map(([, name = ""]) => name));
   expect(names).not.toEqual([]);
   return names;

@@ -1,6 +1,6 @@
 /** An upgrade replaces files under running processes. See "Upgrades" in docs/internals/architecture.md. */
 import { expect, test } from "vitest";
-import { findMatchingLines, tracked } from "./support/files.ts";
+import { findMatchingLines, projectFiles } from "./support/files.ts";
 
 /** Commands that end after one task. */
 const SHORT_LIVED =
@@ -45,7 +45,7 @@ const GUARDED = [
 const LOADS = /(?<!typeof )\bimport\((?!"node:)|createRequire\(|new Worker\(|\(PACKAGE_FOLDER/;
 
 test("a server loads its files at the start, or with startThread", () => {
-  const loading = tracked.filter(
+  const loading = projectFiles.filter(
     (file) =>
       /^src\/.*\.ts$/.test(file) && !SHORT_LIVED.test(file) && findMatchingLines([file], LOADS).length > 0,
   );

@@ -2,10 +2,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { ROOT, read, tracked } from "./support/files.ts";
+import { projectFiles, ROOT, read } from "./support/files.ts";
 
 test("every caller in the log is a folder in src, or a file there without its extension", () => {
-  const callers = tracked
+  const callers = projectFiles
     .filter((file) => /^src\/.*\.ts$/.test(file))
     .flatMap((file) => read(file).match(/(?<=\.child\(\{\s+caller: ["`]|CALLER = ")[^"`]+/g) ?? []);
   expect(callers).toContain("discovery/http");

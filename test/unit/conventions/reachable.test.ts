@@ -1,8 +1,8 @@
 /** The source tree has no dead files. */
 import { expect, test } from "vitest";
-import { listWithImports, tracked } from "./support/files.ts";
+import { listWithImports, projectFiles } from "./support/files.ts";
 
-const sources = tracked.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
+const sources = projectFiles.filter((file) => /^src\/.*(?<!\.d)\.ts$/.test(file));
 /** The public API, and the files that run as a process or a worker thread, which no other file imports. */
 const entryPoints = sources.filter(
   (file) =>
@@ -11,7 +11,7 @@ const entryPoints = sources.filter(
 );
 
 test("the program or a test imports every source file: delete the others", () => {
-  const tests = tracked.filter((file) => file.endsWith(".test.ts"));
+  const tests = projectFiles.filter((file) => file.endsWith(".test.ts"));
   const reached = new Set(listWithImports([...entryPoints, ...tests]));
   expect(sources.filter((file) => !reached.has(file))).toEqual([]);
 });

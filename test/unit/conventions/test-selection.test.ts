@@ -1,10 +1,10 @@
 /** vitest ignores a path that matches nothing, so a renamed file would leave CI unnoticed. */
 import { expect, test } from "vitest";
-import { read, tracked } from "./support/files.ts";
+import { projectFiles, read } from "./support/files.ts";
 
 test("every path in .ci/tests selects a test file", () => {
   const paths = read(".ci/tests").match(/^test\/.*/gm) ?? [];
-  const testFiles = tracked.filter((file) => file.endsWith(".test.ts"));
+  const testFiles = projectFiles.filter((file) => file.endsWith(".test.ts"));
   expect(paths).not.toEqual([]);
   expect(paths.filter((path) => !testFiles.some((file) => file.startsWith(path)))).toEqual([]);
 });

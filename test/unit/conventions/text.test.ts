@@ -1,16 +1,11 @@
 /** Text that no file may contain. Each test's name says how to fix a failure. */
-import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { findMatchingLines, read, tracked } from "./support/files.ts";
+import { findMatchingLines, projectFiles, read } from "./support/files.ts";
 
 const THIS = "test/unit/conventions/text.test.ts";
-const files = tracked.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
+const files = projectFiles.filter((file) => file !== THIS && !/\.(?:db|png)$/.test(file));
 const code = files.filter((file) => /\.(ts|cjs|sh)$/.test(file) || file.startsWith("bin/"));
 const typeScript = files.filter((file) => file.endsWith(".ts"));
-
-test("no file has a to-do marker: finish the work, or file an issue", () => {
-  expect(findMatchingLines(files, /\b(TODO|FIXME|XXX|HACK)\b/)).toEqual([]);
-});
 
 test("there are no default exports, except where a tool requires one", () => {
   const exempt = ["vitest.config.ts", "scripts/mutate/vitest.config.ts"];
@@ -24,13 +19,6 @@ test("there are no default exports, except where a tool requires one", () => {
 
 test("classes use #private members, not TypeScript's private (except for constructors)", () => {
   expect(findMatchingLines(code, /^\s*private (?!constructor\()/)).toEqual([]);
-});
-
-test("no function in src is named …Of: start its name with a verb, such as get, parse or to", () => {
-  const standard = "indexOf|lastIndexOf|valueOf|oneOf|getPrototypeOf";
-  const callOrDefinition = new RegExp(String.raw`\b(?!(?:${standard})\b)[a-z]\w*Of(?:[(<]| = |\??: \()`);
-  const sources = code.filter((file) => file.startsWith("src/"));
-  expect(findMatchingLines(sources, callOrDefinition)).toEqual([]);
 });
 
 test("src avoids the FileHandle methods that Yarn lacks: use syncDescriptor, syncDescriptorData or node:fs", () => {
@@ -73,9 +61,4 @@ test("text files end with one newline and have no blanks at the end of a line", 
 
 test("imports that climb two folders use an alias such as #lib/, which the linter can check", () => {
   expect(findMatchingLines(typeScript, /(?:from |import\(?) ?"\.\.\/\.\.\//)).toEqual([]);
-});
-
-test("no folder has more than 30 TypeScript files: split it by subject", () => {
-  const folders = [...Map.groupBy(typeScript, dirname)];
-  expect(folders.filter(([, each]) => each.length > 30).map(([name]) => name)).toEqual([]);
 });

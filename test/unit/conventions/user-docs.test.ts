@@ -3,11 +3,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { renderDocsPage } from "#cli/commands/docs.ts";
-import { findMatchingLines, ROOT, read, tracked } from "./support/files.ts";
+import { findMatchingLines, projectFiles, ROOT, read } from "./support/files.ts";
 
 const INDEX = "docs/README.md";
 
-const pages = tracked.filter((file) => /^docs\/.+\.md$/.test(file));
+const pages = projectFiles.filter((file) => /^docs\/.+\.md$/.test(file));
 const userDocs = ["README.md", ...pages.filter((file) => !file.startsWith("docs/internals/"))];
 
 /** Removes the text that readers do not see: comments, and remarks after a code block's language. */
@@ -22,7 +22,7 @@ test("the README has at most 200 lines: move details into a page of the document
 test("every test command on the page of claims selects a test file", () => {
   const commands = [...read("docs/internals/claims.md").matchAll(/npm test -- (test\/[\w/.-]+)/g)];
   expect(commands.length).toBeGreaterThan(15);
-  const testFiles = tracked.filter((file) => file.endsWith(".test.ts"));
+  const testFiles = projectFiles.filter((file) => file.endsWith(".test.ts"));
   const empty = commands.filter(([, path = ""]) => !testFiles.some((file) => file.startsWith(path)));
   expect(empty.map(([command]) => command)).toEqual([]);
 });
@@ -46,7 +46,9 @@ test("a warning starts with `> [!WARNING]`, so that it is shown as a callout", (
 
 // In an interactive zsh, # does not begin a comment.
 test("every command can be pasted from the Markdown: none has a `>` prompt, or a comment on its line", () => {
-  const blocks = userDocs.flatMap((file) => read(file).match(/^ *```(?:console|sh)\b[^]*?^ *```/gm) ?? []);
+  const blocks = [...userDocs, "CONTRIBUTING.md"].flatMap(
+    (file) => read(file).match(/^ *```(?:console|sh)\b[^]*?^ *```/gm) ?? [],
+  );
   expect(blocks.filter((block) => /^ *>(?: |$)|\S +# /m.test(block))).toEqual([]);
 });
 
@@ -62,7 +64,7 @@ test("the user docs name no tests but the examples", () => {
 });
 
 test("pages that code and deployment files name exist", () => {
-  const named = tracked
+  const named = projectFiles
     .filter((file) => /^(?:src|deploy|scripts|bench)\//.test(file))
     .flatMap((file) =>
       [
@@ -77,7 +79,7 @@ test("pages that code and deployment files name exist", () => {
   expect(named.filter(({ path }) => !exists(path))).toEqual([]);
 });
 
-const shipped = tracked.filter((file) => /^(?:src|deploy)\//.test(file) && !file.endsWith(".md"));
+const shipped = projectFiles.filter((file) => /^(?:src|deploy)\//.test(file) && !file.endsWith(".md"));
 
 test("every `quorate docs PAGE SECTION` in a message or deployment file prints that section", async () => {
   const pointers = shipped.flatMap((file) => [

@@ -1,15 +1,17 @@
 /** The project's files according to git, for the conventions that are checked by reading text. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 
 export const ROOT = join(import.meta.dirname, "../../../..");
 
-/** The files that are committed or staged and have not been deleted since, as paths from the root. */
-export const tracked: readonly string[] = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT })
+const LIST = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+
+/** The files that git tracks and the new ones that it does not ignore, as paths from the root. */
+export const projectFiles: readonly string[] = execFileSync("git", LIST, { cwd: ROOT })
   .toString()
   .split("\0")
-  .filter((file) => file !== "" && existsSync(join(ROOT, file)));
+  .filter((file) => file !== "" && statSync(join(ROOT, file), { throwIfNoEntry: false })?.isFile());
 
 export function read(file: string): string {
   return readFileSync(join(ROOT, file), "utf8");

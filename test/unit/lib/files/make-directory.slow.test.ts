@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { makeDirectory } from "#lib/files/make-directory.ts";
 import { QUORATE } from "#test/unit/cli/support/command.ts";
-import { read, tracked } from "#test/unit/conventions/support/files.ts";
+import { projectFiles, read } from "#test/unit/conventions/support/files.ts";
 
 test("creates missing parents, accepts an existing directory and rejects a file", () => {
   const root = mkdtempSync(join(tmpdir(), "quorate-mkdir-"));
@@ -28,6 +28,6 @@ test.runIf(process.platform === "linux")("quorate up fails on a data directory b
 });
 
 test("the sources use makeDirectory instead of Node's recursive mkdir", () => {
-  const sources = tracked.filter((file) => /^src\/.*\.ts$/.test(file));
+  const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
   expect(sources.filter((file) => /mkdir(?:Sync)?\([^;]*recursive: true/.test(read(file)))).toEqual([]);
 });
