@@ -74,8 +74,10 @@ export async function findObstacle({ name, replicas, revisionPort }, network) {
   const metrics = isCutOff ? "" : (await network.ask(serving[0], "/metrics")).text;
   const voters = readGauge(metrics, "quorate_agent_voters");
   const size = readGauge(metrics, "quorate_agent_wanted_voters");
-  if (Math.min(voters, size) > replicas) return `the cluster has ${voters} voters, which all need a pod; ${resize}`;
-  if (size < replicas) return `the cluster's size is ${size}, so more pods would never become ready; ${resize}`;
+  if (Math.min(voters, size) > replicas)
+    return `the cluster has ${voters} voters, which all need a pod; ${resize}`;
+  if (size < replicas)
+    return `the cluster's size is ${size}, so more pods would never become ready; ${resize}`;
   const restartsNothing = await network.findPort(`${name}-ready`, revisionPort);
   if (restartsNothing || replicas === 1) return undefined;
 
