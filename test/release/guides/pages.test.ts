@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { findSessions } from "#test/support/lab/typed.ts";
 import { typeDocument } from "#test/support/lab/typist.ts";
 
-/** These sessions check docs/reference/errors.md and security.md, which have no commands of their own. */
+/** These sessions check the pages on error messages and on security, which have no commands of their own. */
 const REFERENCE_SESSIONS = ["error-messages.md", "security-claims.md"].map((name) => ({
   name,
   text: readFileSync(join(import.meta.dirname, name), "utf8"),

@@ -3,7 +3,8 @@ import { expect, test } from "vitest";
 import { extractCommands } from "#test/support/lab/typed.ts";
 import { projectFiles, read } from "./support/files.ts";
 
-const messages = read("docs/reference/errors.md").match(/(?<=^### `).+(?=`$)/gm) ?? [];
+const pages = projectFiles.filter((file) => /^docs\/reference\/(?:\w+-)?errors\.md$/.test(file));
+const messages = pages.flatMap((page) => read(page).match(/(?<=^### `).+(?=`$)/gm) ?? []);
 const sources = projectFiles.filter((file) => /^src\/.*\.ts$/.test(file));
 const isDoctor = (file: string): boolean => file.startsWith("src/cli/doctor/");
 
@@ -20,7 +21,7 @@ test("every listed message is in quorate's code or is reproduced by a test", () 
   const unknown = messages
     .map((message) => message.split(" … "))
     .filter((parts) => !lines.some((line) => parts.every((part) => line.includes(part))));
-  expect(messages.length).toBeGreaterThan(50);
+  expect(messages.length).toBeGreaterThan(90);
   expect(unknown).toEqual([]);
 });
 
