@@ -1,8 +1,6 @@
 # The site of docs/discovery/dns-members.md, which sources this file in its shell: a discovery service behind a caching
 # resolver, and a client that keeps writing. Each member gets a network namespace, because etcd checks a peer's
 # certificate against the source address of its connection.
-SERVICE=http://127.0.0.1:8087
-
 mount -t tmpfs none /run
 ip address flush dev lo to 10.0.1.0/24
 ip link add lan type bridge

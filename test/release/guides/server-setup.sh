@@ -1,6 +1,8 @@
 # Prepares a server's shell for the documents, and defines helpers for their hidden commands. It must print nothing.
 command -v node npm quorate
 export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
+# Debian has no etcd 3.6 or 3.7, so the node stands in unless the test has mounted one.
+[ -x /mnt/etcd/etcd ] && NEWEST_ETCD=/mnt/etcd/etcd || NEWEST_ETCD='quorate node'
 ln -s /mnt/release/* /mnt/deploy .
 for address in 192.0.2.53 10.0.1.1{0,1,2}; do ip address add $address dev lo; done
 printf '127.0.0.1 localhost server\n192.0.2.53 discovery.example.com\n' > /etc/hosts
@@ -68,10 +70,10 @@ delegate_as_logged() {
   journalctl -u quorate-discovery -o cat | grep -o '[a-z.]* IN NS [a-z.]*' >> /run/internet/zone && kill -HUP $(< /run/internet/pid)
 }
 
-# Starts infra2 and infra3 with the token in URL.
+# start_other_etcds FLAG…: starts infra2 and infra3 with these discovery flags.
 start_other_etcds() {
   for n in 1 2; do
-    etcd --name infra$((n + 1)) --discovery $URL --{listen,initial-advertise}-peer-urls=http://10.0.1.1$n:2380 \
+    etcd --name infra$((n + 1)) "$@" --{listen,initial-advertise}-peer-urls=http://10.0.1.1$n:2380 \
       --{listen,advertise}-client-urls=http://10.0.1.1$n:2379 &> /dev/null &
   done
 }

@@ -1,8 +1,8 @@
 /** Builds the packages, and types sessions that are marked `on server` into a freshly booted one. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
+import { etcd36, etcd37, type Found, findProgram, requireBoth } from "#test/support/lab/binaries.ts";
 import { type Lab, openLab } from "#test/support/lab/lab.ts";
 import { LONG_WAIT_TIMEOUT_MS } from "#test/support/lab/program.ts";
 import { bootServer } from "#test/support/lab/server.ts";
@@ -16,6 +16,8 @@ export const PREVIOUS_RELEASE = join(ROOT, ".cache/previous-release");
 const PREVIOUS = join(PREVIOUS_RELEASE, "release");
 export const INSTALL_PAGE = "docs/discovery/install.md";
 const INTERNET = requireBoth(findProgram("pebble", ["/usr/bin"]), findProgram("unbound", ["/usr/sbin"]));
+const NEWEST_ETCD = [etcd37, etcd36].find((each) => each.type === "found")?.value.etcd;
+const ETCD_MOUNT = NEWEST_ETCD === undefined ? {} : { etcd: dirname(NEWEST_ETCD) };
 const SETUP = readFileSync(join(import.meta.dirname, "server-setup.sh"), "utf8");
 
 /** The documents name releases, but the tests install test builds, whose versions end in "-test". */
@@ -46,7 +48,12 @@ export function typeOnServer(sessions: readonly ShellSession[], servers: Found<s
       if (needsPrevious && !existsSync(PREVIOUS)) context.skip("run scripts/build-previous-release.sh");
       if (text.includes("start_internet") && INTERNET.type === "missing") context.skip(INTERNET.reason);
       const [lab, cgroup] = openLab(context, servers);
-      const mounts = { release: await packages(lab), deploy: join(ROOT, "deploy"), usr: "/usr" };
+      const mounts = {
+        release: await packages(lab),
+        deploy: join(ROOT, "deploy"),
+        usr: "/usr",
+        ...ETCD_MOUNT,
+      };
       const place = await bootServer(lab, cgroup, needsPrevious ? { ...mounts, previous: PREVIOUS } : mounts);
       const shell = new Shell(lab, place, {});
       const folders = needsPrevious ? [mounts.release, PREVIOUS] : [mounts.release];
