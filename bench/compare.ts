@@ -1,13 +1,12 @@
 /** Builds a comparison between kinds of nodes. */
 import { must } from "#lib/assert.ts";
-import { type Better, type Comparison, isBaseline } from "./report.ts";
+import type { Better, Comparison } from "./report.ts";
 import { type Measured, summarizeRounds } from "./rounds.ts";
 import type { NodeKind } from "./servers/nodes.ts";
 
 /**
  * Summarizes the rounds as a comparison with one line for each kind of node.
  * @param rounds The rounds of each kind, quorate first.
- * @param aim The target ratio over etcd, if any.
  */
 export function compare(
   title: string,
@@ -15,7 +14,6 @@ export function compare(
   better: Better,
   kinds: readonly Pick<NodeKind, "name">[],
   rounds: readonly (readonly Measured[])[],
-  aim?: number,
 ): Comparison {
   return {
     title,
@@ -24,7 +22,6 @@ export function compare(
     lines: kinds.map(({ name }, at) => ({
       server: name,
       sample: summarizeRounds(must(rounds[at], () => `no rounds of ${name}`)),
-      ...(at === 0 || isBaseline(name) || aim === undefined ? {} : { aim }),
     })),
   };
 }

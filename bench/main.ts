@@ -15,23 +15,17 @@ import { saveOverview, saveSubject } from "./save.ts";
 import { findBaseline } from "./servers/checkout.ts";
 import { measureBootstraps } from "./subjects/bootstrap.ts";
 import { measureDns } from "./subjects/dns.ts";
-import { measureEtcdStart } from "./subjects/etcd-start.ts";
 import { measureFootprint } from "./subjects/footprint.ts";
-import { measureNewOverEtcd, measureWakeOverEtcd } from "./subjects/front-ends.ts";
-import { measureGrpc } from "./subjects/grpc.ts";
+import { measureNewOverEtcd } from "./subjects/front-ends.ts";
 import { measureKubernetes } from "./subjects/kubernetes.ts";
-import { measureNew, measureNewOnAllCores } from "./subjects/new.ts";
-import { measureNode } from "./subjects/node.ts";
+import { measureNew } from "./subjects/new.ts";
 import { measureOverload } from "./subjects/overload.ts";
 import { measureProxy } from "./subjects/proxy.ts";
 import { measureScaleOut } from "./subjects/scale-out.ts";
-import { measureStart } from "./subjects/start.ts";
 import { measureTokens } from "./subjects/tokens.ts";
 import { measureTransfer } from "./subjects/transfer.ts";
 import { measureCompaction, measureManyKeys, measureV3 } from "./subjects/v3.ts";
 import { measureWaiters } from "./subjects/waiters.ts";
-import { measureWake } from "./subjects/wake.ts";
-import { measureWatchDelay } from "./subjects/watch-delay.ts";
 
 interface Subject {
   readonly heading: string;
@@ -49,30 +43,17 @@ const SUBJECTS: Readonly<Record<string, Subject>> = {
     measure: (run) => measureBootstraps(run, "etcd"),
   },
   new: { heading: "New tokens", measure: measureNew, load: "wrk" },
-  "new/all-cores": {
-    heading: "New tokens, on all cores",
-    measure: measureNewOnAllCores,
-    load: "wrk",
-    needsAllCores: true,
-  },
   "new/etcd": { heading: "New tokens, with the registry in etcd", measure: measureNewOverEtcd, load: "wrk" },
-  wake: { heading: "Registrations", measure: measureWake },
-  "wake/etcd": { heading: "Registrations, with the registry in etcd", measure: measureWakeOverEtcd },
   "scale-out": { heading: "The cost of more front ends", measure: measureScaleOut },
   tokens: { heading: "Growth with tokens", measure: measureTokens, load: "h2load" },
-  start: { heading: "The start of a large registry", measure: measureStart, load: "h2load" },
   waiters: { heading: "Growth with waiting members", measure: measureWaiters },
   dns: { heading: "DNS", measure: measureDns, load: "dnsperf" },
   transfer: { heading: "Zone transfers", measure: measureTransfer, load: "h2load" },
-  "etcd-start": { heading: "The start of three real etcd members", measure: measureEtcdStart },
   footprint: { heading: "Nodes at their start and at rest", measure: measureFootprint },
-  node: { heading: "The v2 API", measure: measureNode, load: "wrk" },
   proxy: { heading: "Writes through the proxy", measure: measureProxy },
-  grpc: { heading: "The gRPC transport alone", measure: measureGrpc, load: "h2load" },
   v3: { heading: "The v3 API", measure: measureV3 },
   "v3/compaction": { heading: "The v3 API during a compaction", measure: measureCompaction },
   "v3/keys": { heading: "The v3 API with many keys", measure: measureManyKeys },
-  watch: { heading: "Watch events beside large reads", measure: measureWatchDelay },
   kubernetes: { heading: "A Kubernetes-like load", measure: measureKubernetes },
   overload: { heading: "Three nodes beside busy loops", measure: measureOverload, needsAllCores: true },
 };
@@ -94,7 +75,7 @@ const FLAGS = {
     keys: integer("Keys of the v3 keyspace that is restarted", 1_000_000, 1000, 10_000_000),
     megabytes: integer("Size of the data in the Kubernetes-like load", 2000, 20, 6000),
     tokens: integer(
-      "Tokens that the registry grows to, in powers of ten, and the most for start and transfer",
+      "Tokens that the registry grows to, in powers of ten, and the most for transfer",
       1_000_000,
       1000,
       1_000_000,
@@ -119,7 +100,7 @@ const FLAGS = {
     pin: boolean("Servers on core 1, load on core 0, where there are two cores and taskset", true),
     data: text("Folder for everything the servers write; emptied at the end", ".cache/bench", "DIR"),
     out: text(
-      "Folder for each subject's figures as JSON and its chart as SVG; docs/images updates the documentation",
+      "Folder for each subject's figures as JSON and its chart as SVG",
       ".cache/bench-results",
       "DIR",
     ),
@@ -199,7 +180,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const conditions = [
     `load     ${readWrkVersion()}, ${readDnsperfVersion()}, ${readH2loadVersion()}; ${run.rounds} rounds of ${run.seconds} s in turn, the median counts`,
     processes.pinned
-      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; new/all-cores and overload use all cores"
+      ? "cores    pinned: servers (and what they need behind them) on core 1, load on core 0; overload uses all cores"
       : "cores    not pinned: servers and load share all cores",
   ];
   process.stdout.write(

@@ -6,8 +6,6 @@ export type Better = "more" | "less";
 export interface Line {
   readonly server: string;
   readonly sample: Sample;
-  /** The target ratio over this server. Undefined if it is not an alternative to quorate. */
-  readonly aim?: number;
 }
 
 /** One measurement. The first line is quorate's. */
@@ -49,11 +47,6 @@ export function formatNumber(value: number): string {
   return value.toFixed(value >= 10 ? 1 : 2);
 }
 
-function formatVerdict(ratio: number, aim: number | undefined): string {
-  if (aim === undefined) return "";
-  return `aim ${aim}x: ${ratio >= aim ? "reached" : "not reached"}`;
-}
-
 const LATENCIES = ["p50", "p99"] as const;
 
 function withUnit(value: number | undefined, unit: string): string {
@@ -64,7 +57,7 @@ function withUnit(value: number | undefined, unit: string): string {
 export function formatComparison({ title, unit, better, lines }: Comparison): string {
   const ours = lines[0]?.sample.median ?? Number.NaN;
   const latencies = lines.some(({ sample }) => sample.p50Ms !== undefined) ? LATENCIES : [];
-  const rows = lines.map(({ server, sample, aim }, at) => {
+  const rows = lines.map(({ server, sample }, at) => {
     const ratio = computeRatio(ours, sample.median, better);
     return [
       server,
@@ -73,11 +66,10 @@ export function formatComparison({ title, unit, better, lines }: Comparison): st
       withUnit(sample.cpuMicros, "µs"),
       ...latencies.map((name) => withUnit(sample[`${name}Ms`], "ms")),
       at === 0 ? "" : `${ratio.toFixed(2)}x`,
-      at === 0 ? "" : formatVerdict(ratio, aim),
     ];
   });
-  const header = ["", unit, "rounds", "CPU/answer", ...latencies, "ours is", ""];
-  const isText = (at: number): boolean => at === 0 || at === header.length - 1;
+  const header = ["", unit, "rounds", "CPU/answer", ...latencies, "ours is"];
+  const isText = (at: number): boolean => at === 0;
   return [`${title} (${better} is better)`, ...align([header, ...rows], isText)].join("\n");
 }
 

@@ -9,7 +9,7 @@ import { UsageError } from "#lib/errors.ts";
 import { runMain } from "./run-main.ts";
 
 /** The results of benchmarks are left out, because they name the version that was measured. */
-const MEASUREMENTS = ["*/bench-*.json", "docs/internals/benchmarks.md", "docs/internals/libraries.md"];
+const MEASUREMENTS = ["docs/internals/benchmarks.md", "docs/internals/libraries.md"];
 const PATHS = ["README.md", "docs", "deploy", "test/release/guides", ...MEASUREMENTS.map((it) => `:!${it}`)];
 /** A whole version, and not a part of an address such as 10.0.2.0. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;

@@ -5,7 +5,6 @@ import { EnvironmentError } from "#lib/errors.ts";
 import { repeatBootstraps } from "./bootstraps.ts";
 import { fillObjects, runKubernetesLoad } from "./kubernetes.ts";
 import { writeThroughProxy } from "./proxy-writes.ts";
-import { type ReadLoad, watchBesideReads } from "./watch-beside-reads.ts";
 import { compact, fill, keepAlive, type Load, type Method, runUnary, watch } from "./work.ts";
 
 export type Work = Method | "watch" | "keepAlive" | "fill";
@@ -19,8 +18,6 @@ const LOADS = {
   keepAlive,
   fill,
   compact,
-  watchBesideGrpc: (load: ReadLoad) => watchBesideReads("grpc", load),
-  watchBesideJson: (load: ReadLoad) => watchBesideReads("json", load),
   fillObjects,
   kubernetes: runKubernetesLoad,
   bootstraps: repeatBootstraps,

@@ -1,5 +1,5 @@
-/** Starts real etcd nodes: as a competitor, as the backend of etcd-discovery and for bootstrap measurements. */
-import { type Cores, findFreePort, type Running } from "../processes.ts";
+/** Starts real etcd nodes: as a competitor, and as the store of quorate or etcd-discovery. */
+import { findFreePort, type Running } from "../processes.ts";
 import { createServerFolder, type Run } from "../run.ts";
 import { findNewestEtcd } from "./nodes.ts";
 
@@ -13,21 +13,7 @@ export function findEtcdVersion(): string | undefined {
 }
 
 /** Starts a single-node cluster on the server core, with the v2 API and normal fsync. */
-export function startEtcd(run: Run, name: string): Promise<Etcd> {
-  return start(run, "server", name, (peerUrl) => ["--enable-v2", "--initial-cluster", `${name}=${peerUrl}`]);
-}
-
-/** Starts an unpinned node with a discovery URL, and resolves when it is healthy. */
-export function bootEtcd(run: Run, name: string, discoveryUrl: string): Promise<Etcd> {
-  return start(run, "any", name, () => ["--discovery", discoveryUrl]);
-}
-
-async function start(
-  run: Run,
-  cores: Cores,
-  name: string,
-  bootstrap: (peerUrl: string) => readonly string[],
-): Promise<Etcd> {
+export async function startEtcd(run: Run, name: string): Promise<Etcd> {
   const url = `http://127.0.0.1:${await findFreePort()}`;
   const peerUrl = `http://127.0.0.1:${await findFreePort()}`;
   const flags: Readonly<Record<string, string>> = {
@@ -38,10 +24,11 @@ async function start(
     "--advertise-client-urls": url,
     "--listen-peer-urls": peerUrl,
     "--initial-advertise-peer-urls": peerUrl,
+    "--initial-cluster": `${name}=${peerUrl}`,
   };
   const program = findNewestEtcd("v2")?.program ?? "etcd";
-  const args = [...Object.entries(flags).flat(), ...bootstrap(peerUrl)];
-  const running = await run.processes.start(cores, program, args, () => isHealthy(url));
+  const args = [...Object.entries(flags).flat(), "--enable-v2"];
+  const running = await run.processes.start("server", program, args, () => isHealthy(url));
   return { ...running, url };
 }
 

@@ -13,23 +13,21 @@ import {
 } from "../servers/etcd-discovery.ts";
 import { startFilledQuorate } from "../servers/quorate.ts";
 
-/** The target ratios over etcd-discovery. */
-const AIMS = { sqlite: 1.8, etcd: 1.5 } as const;
 /** Each bootstrap has up to three connections, so this is about the 100 connections of the other subjects. */
 const CONCURRENCY = 32;
 /** If the load generator uses more than this share of its core, it may be the bottleneck. */
 const LOAD_SHARE_MAX = 0.9;
+
+type Store = "sqlite" | "etcd";
 
 interface Contender {
   readonly name: string;
   readonly url: string;
   readonly pids: readonly number[];
   readonly etcdPids: readonly number[];
-  /** The target ratio over this contender. */
-  readonly aim?: number;
 }
 
-export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Promise<Report> {
+export async function measureBootstraps(run: Run, store: Store): Promise<Report> {
   const reason = explainMissingEtcdDiscovery();
   if (reason !== undefined) return { comparisons: [], missing: [`whole bootstraps against ${reason}`] };
   const contenders = await startContenders(run, store);
@@ -40,13 +38,12 @@ export async function measureBootstraps(run: Run, store: keyof typeof AIMS): Pro
   return { comparisons: [many.comparison, one.comparison], tables: [many.table], missing: [] };
 }
 
-async function compare(run: Run, contenders: readonly Contender[], store: string, concurrency: number) {
+async function compare(run: Run, contenders: readonly Contender[], store: Store, concurrency: number) {
   const rounds = await alternate(contenders, run.rounds, (contender) => measure(run, contender, concurrency));
   const title = `whole bootstraps, ${concurrency} at once, --store ${store}`;
-  const lines = contenders.map(({ name, aim }, at) => ({
+  const lines = contenders.map(({ name }, at) => ({
     server: name,
     sample: summarizeRounds(rounds[at] ?? []),
-    ...(aim !== undefined && concurrency > 1 && { aim }),
   }));
   const rows = contenders.map(({ name }, at) => {
     const own = rounds[at] ?? [];
@@ -66,7 +63,7 @@ async function compare(run: Run, contenders: readonly Contender[], store: string
 }
 
 /** Each service has an etcd of its own, so that it does not pay for the other's watches and history. */
-async function startContenders(run: Run, store: keyof typeof AIMS): Promise<readonly Contender[]> {
+async function startContenders(run: Run, store: Store): Promise<readonly Contender[]> {
   const startCheckout = async (checkout: Checkout): Promise<Contender> => {
     const name = `bootstrap-${store}-${checkout.key}`;
     const etcd = store === "etcd" ? await startEtcd(run, name) : undefined;
@@ -78,7 +75,7 @@ async function startContenders(run: Run, store: keyof typeof AIMS): Promise<read
   const peer = await startEtcdDiscoveryOver(run, theirs);
   return [
     await startCheckout(THIS_CHECKOUT),
-    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid], aim: AIMS[store] },
+    { name: getEtcdDiscoveryName(), ...peer, etcdPids: [theirs.pid] },
     ...(baseline === undefined ? [] : [await startCheckout(baseline)]),
   ];
 }

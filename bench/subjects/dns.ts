@@ -12,17 +12,10 @@ import { DNS_PEERS, startDnsPeer } from "../servers/dns.ts";
 import { startFilledQuorate } from "../servers/quorate.ts";
 import { checkAnswers, listQueries, type PublishedZone, publish } from "../zone.ts";
 
-/**
- * The target ratio over dnsmasq, for one cluster. There is no target for a large zone, because dnsmasq slows down with
- * the zone's size.
- */
-const AIM = 0.7;
-
 interface Contender {
   readonly name: string;
   readonly port: number;
   readonly pids: readonly number[];
-  readonly aim: number | undefined;
   readonly zone: PublishedZone;
 }
 
@@ -37,30 +30,21 @@ export async function measureDns(run: Run): Promise<Report> {
 async function measureZone(run: Run, clusters: number, missing: Set<string>): Promise<Comparison> {
   const quorate = await startFilledQuorate(run, `dns-${clusters}-quorate`);
   const zone = await publish(quorate, clusters);
-  const contenders: Contender[] = [
-    { name: "quorate", port: quorate.dnsPort, pids: quorate.pids, aim: undefined, zone },
-  ];
+  const contenders: Contender[] = [{ name: "quorate", port: quorate.dnsPort, pids: quorate.pids, zone }];
   for (const [key, peer] of Object.entries(DNS_PEERS)) {
     if (findProgram(peer.program) === undefined) {
       missing.add(`DNS against ${key}: ${peer.program} is not installed (Debian package ${peer.package})`);
       continue;
     }
     const { port, pid } = await startDnsPeer(run, peer, zone, `dns-${clusters}-${key}`);
-    const aim = key === "dnsmasq" && clusters === 1 ? AIM : undefined;
-    contenders.push({ name: `${key} ${peer.version()}`, port, pids: [pid], aim, zone });
+    contenders.push({ name: `${key} ${peer.version()}`, port, pids: [pid], zone });
   }
   const baseline = findBaseline(run);
   if (baseline !== undefined) {
     // The baseline mints tokens of its own, so its zone has the same shape but other names.
     const other = await startFilledQuorate(run, `dns-${clusters}-${baseline.key}`, undefined, baseline);
     const otherZone = await publish(other, clusters);
-    contenders.push({
-      name: baseline.name,
-      port: other.dnsPort,
-      pids: other.pids,
-      aim: undefined,
-      zone: otherZone,
-    });
+    contenders.push({ name: baseline.name, port: other.dnsPort, pids: other.pids, zone: otherZone });
   }
   for (const contender of contenders) await checkAnswers(contender.port, contender.zone, contender.name);
 
@@ -78,10 +62,9 @@ async function measureZone(run: Run, clusters: number, missing: Set<string>): Pr
     title,
     unit: "answers/s",
     better: "more",
-    lines: contenders.map(({ name, aim }, at) => ({
+    lines: contenders.map(({ name }, at) => ({
       server: name,
       sample: summarizeRounds(must(rounds[at], () => `no rounds of ${name}`)),
-      ...(aim === undefined ? {} : { aim }),
     })),
   };
 }

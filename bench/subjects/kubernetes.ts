@@ -29,18 +29,18 @@ const IDLE_SHARE_MAX = 0.1;
 const IDLE_WAIT_SECONDS_MAX = 120;
 const CATCH_UP_MS_MAX = 600_000;
 
-/** The title, unit and aim of each figure. */
+/** The title and unit of each figure. */
 const FIGURES = {
-  writes: [`p99 of ${WRITES_PER_SECOND} compare-and-swap writes a second`, "ms", 1],
-  events: [`p99 of their events at ${(NAMESPACES + 1).toLocaleString("en-US")} watches`, "ms", 1],
-  pages: ["p99 of a list's pages", "ms", undefined],
-  cpu: ["CPU time under that load", "ms/s", undefined],
-  resident: ["peak memory with mapped files", "MiB", 1],
-  anonymous: ["peak memory without mapped files", "MiB", 1],
-  fill: ["time to store the data", "s", undefined],
-  catchUp: ["time for a new member to catch up", "s", 1],
-  catchUpCpu: ["the leader's CPU time for that", "s", undefined],
-  newcomer: ["new member's memory without mapped files", "MiB", undefined],
+  writes: [`p99 of ${WRITES_PER_SECOND} compare-and-swap writes a second`, "ms"],
+  events: [`p99 of their events at ${(NAMESPACES + 1).toLocaleString("en-US")} watches`, "ms"],
+  pages: ["p99 of a list's pages", "ms"],
+  cpu: ["CPU time under that load", "ms/s"],
+  resident: ["peak memory with mapped files", "MiB"],
+  anonymous: ["peak memory without mapped files", "MiB"],
+  fill: ["time to store the data", "s"],
+  catchUp: ["time for a new member to catch up", "s"],
+  catchUpCpu: ["the leader's CPU time for that", "s"],
+  newcomer: ["new member's memory without mapped files", "MiB"],
 } as const;
 
 type Figures = Readonly<Record<keyof typeof FIGURES, Measured>>;
@@ -50,9 +50,9 @@ export async function measureKubernetes(run: Run): Promise<Report> {
   const { kinds, missing } = listV3Kinds(run, "kubernetes");
   const results: Figures[] = [];
   for (const [at, kind] of kinds.entries()) results.push(await measureKind(run, kind, `kubernetes-${at}`));
-  const comparisons = Object.entries(FIGURES).map(([name, [title, unit, aim]]) => {
+  const comparisons = Object.entries(FIGURES).map(([name, [title, unit]]) => {
     const rounds = results.map((figures) => [figures[name as keyof Figures]]);
-    return compare(`Kubernetes-like, ${run.megabytes} MB: ${title}`, unit, "less", kinds, rounds, aim);
+    return compare(`Kubernetes-like, ${run.megabytes} MB: ${title}`, unit, "less", kinds, rounds);
   });
   return { comparisons, missing };
 }

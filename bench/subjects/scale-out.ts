@@ -1,5 +1,5 @@
 /**
- * Measures what another front end costs, and calculates the model in docs/internals/benchmarks.md. Every
+ * Measures what another front end costs, and estimates from that how the service scales. Every
  * front end gets the same fixed rate, so that the result does not depend on the number of cores.
  */
 import { Layout } from "#discovery/registry/etcd/layout.ts";
@@ -7,7 +7,7 @@ import { scanTokens } from "#discovery/registry/etcd/scan.ts";
 import { isSealed, type OpenCluster } from "#discovery/rules/cluster.ts";
 import { EtcdClient } from "#etcd-api/client/etcd-client.ts";
 import { EtcdKeyspace } from "#etcd-api/client/etcd-keyspace.ts";
-import { assert } from "#lib/assert.ts";
+import { assert, must } from "#lib/assert.ts";
 import { EnvironmentError } from "#lib/errors.ts";
 import { KeepAliveClient, runInParallel } from "../keep-alive-client.ts";
 import { runAtRate } from "../load/at-rate.ts";
@@ -21,11 +21,8 @@ import { type Etcd, startEtcd } from "../servers/etcd.ts";
 import { findNewestEtcd } from "../servers/nodes.ts";
 import { type Quorate, startQuorate } from "../servers/quorate.ts";
 import { MEMBERS } from "../zone.ts";
-import { pickInTurn } from "./front-ends.ts";
 import { type LeaderCosts, measureStoreLimit } from "./store-limit.ts";
 
-/** Three front ends may cost this many times as much per request as one. */
-const COST_RATIO_MAX = 1.3;
 /** The rates for each front end. Three front ends and etcd must be able to serve them on one core. */
 const REGISTRATIONS_PER_SECOND = 90;
 const BOOTSTRAPS_PER_SECOND = 8;
@@ -167,6 +164,10 @@ function paceRegistrations(factor: number, isSpread: boolean): Setup["prepare"] 
   };
 }
 
+function pickInTurn(urls: readonly string[], turn: number): string {
+  return must(urls[turn % urls.length], () => "there are no URLs");
+}
+
 function paceBootstraps({ seconds }: Run, urls: readonly string[]): Work {
   const frontEnds = urls.map((url) => new URL(url));
   const perSecond = BOOTSTRAPS_PER_SECOND * urls.length;
@@ -186,17 +187,11 @@ async function compareCosts(run: Run, etcd: Etcd, unit: string, setups: readonly
   const costs = await measureCosts(run, etcd, setups);
   const [single, beside, spread] = costs;
   assert(single !== undefined && beside !== undefined && spread !== undefined, () => "a setup is missing");
-  const toRow = (how: string, frontEndMicros: number, etcdMicros: number): Row => {
-    const frontEndRatio = frontEndMicros / single.busyMicros;
-    const etcdRatio = etcdMicros / single.etcdMicros;
-    const isReached = Math.max(frontEndRatio, etcdRatio) <= COST_RATIO_MAX;
-    return {
-      how,
-      "front ends": frontEndRatio,
-      etcd: etcdRatio,
-      [`aim: at most ${COST_RATIO_MAX}`]: isReached ? "reached" : "not reached",
-    };
-  };
+  const toRow = (how: string, frontEndMicros: number, etcdMicros: number): Row => ({
+    how,
+    "front ends": frontEndMicros / single.busyMicros,
+    etcd: etcdMicros / single.etcdMicros,
+  });
   // Front ends that share a core delay each other, so their batches grow and each request gets cheaper. The second row
   // estimates the cost without that effect.
   const rows = [

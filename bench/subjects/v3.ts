@@ -23,8 +23,6 @@ const VALUE_BYTES = 256;
 const MANY_CONNECTIONS = 100;
 const WARM_UP_SECONDS = 1;
 const WARM_UP_CLIENTS = 1000;
-/** The target ratios over etcd, by the number of clients. */
-const AIMS = { one: 0.9, many: 1.8 };
 const COMPACTION_CLIENTS = 100;
 /** The history grows with `--seconds`, so that a compaction takes roughly as long as another measurement. */
 const HISTORY_PER_SECOND = 40_000;
@@ -114,7 +112,7 @@ async function measureRow(
     return { value: result.perSecond, cpuMicros, p50Ms: result.p50, p99Ms: result.p99 };
   });
   const kinds = contenders.map(({ kind }) => kind);
-  return compare(title, "/s", "more", kinds, rounds, clients === 1 ? AIMS.one : AIMS.many);
+  return compare(title, "/s", "more", kinds, rounds);
 }
 
 /** Reports the compaction's duration beside the rate of puts, because a server could keep that rate by compacting slowly. */
@@ -143,7 +141,7 @@ export async function measureCompaction(run: Run): Promise<Report> {
       results.map(({ compactionSeconds }) => ({ value: compactionSeconds })),
     );
     comparisons.push(
-      compare(`v3 put during a ${what}, ${COMPACTION_CLIENTS} clients`, "/s", "more", kinds, rates, 1),
+      compare(`v3 put during a ${what}, ${COMPACTION_CLIENTS} clients`, "/s", "more", kinds, rates),
       compare(`v3 ${what}, beside those puts`, "s", "less", kinds, durations),
     );
     for (const { nodes } of contenders) await Promise.all(nodes.map((node) => node.stop()));
@@ -181,10 +179,10 @@ export async function measureManyKeys(run: Run): Promise<Report> {
   }
   const many = `${run.keys.toLocaleString("en-US")} keys of ${VALUE_BYTES} B`;
   const comparisons = [
-    compare(`v3 ${many} by transactions of 50`, "/s", "more", kinds, filled, 1.3),
-    compare(`v3 memory after ${many} were put`, "MiB", "less", kinds, memory, 1),
-    compare(`v3 restart with ${many}, to healthy`, "s", "less", kinds, starts, 1),
-    compare(`v3 memory after a restart with ${many}`, "MiB", "less", kinds, sizes, 1),
+    compare(`v3 ${many} by transactions of 50`, "/s", "more", kinds, filled),
+    compare(`v3 memory after ${many} were put`, "MiB", "less", kinds, memory),
+    compare(`v3 restart with ${many}, to healthy`, "s", "less", kinds, starts),
+    compare(`v3 memory after a restart with ${many}`, "MiB", "less", kinds, sizes),
   ];
   return { comparisons, missing };
 }

@@ -58,7 +58,7 @@ describe("the benchmark report", () => {
     expect(text).toMatch(/p50 +p99 +ours is\nquorate .* 0\.50 ms +12\.0 ms$/);
   });
 
-  test("shows each peer, the ratio to it, and whether the aim was reached", () => {
+  test("shows each peer, and the ratio to it", () => {
     const sample = (value: number) => summarizeRounds([{ value, cpuMicros: 1e6 / value }]);
     const text = formatComparison({
       title: "/new",
@@ -66,8 +66,8 @@ describe("the benchmark report", () => {
       better: "more",
       lines: [
         { server: "quorate", sample: sample(1000) },
-        { server: "slow", sample: sample(100), aim: 5 },
-        { server: "fast", sample: sample(800), aim: 5 },
+        { server: "slow", sample: sample(100) },
+        { server: "fast", sample: sample(800) },
         { server: "yardstick", sample: sample(2000) },
       ],
     });
@@ -75,8 +75,8 @@ describe("the benchmark report", () => {
       "/new (more is better)",
       "  tokens/s  rounds  CPU/answer  ours is",
       "quorate  1,000  1,000..1,000  1,000 µs",
-      "slow  100  100..100  10,000 µs  10.00x  aim 5x: reached",
-      "fast  800  800..800  1,250 µs  1.25x  aim 5x: not reached",
+      "slow  100  100..100  10,000 µs  10.00x",
+      "fast  800  800..800  1,250 µs  1.25x",
       "yardstick  2,000  2,000..2,000  500 µs  0.50x",
     ]);
   });
