@@ -1,6 +1,6 @@
 /** Draws a terminal beside a browser, as an SVG image that is animated with CSS alone, because GitHub runs no script in an image. */
 
-export const COLOR_SCHEMES = ["light", "dark"] as const;
+const COLOR_SCHEMES = ["light", "dark"] as const;
 export type ColorScheme = (typeof COLOR_SCHEMES)[number];
 
 export interface TerminalLine {

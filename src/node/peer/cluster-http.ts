@@ -12,9 +12,8 @@ import { describeNetworkFailure } from "#net/client/describe-network-failure.ts"
 import { type HttpResponse, type MemberRequestOptions, requestMember } from "#net/client/http-client.ts";
 import type { PromoteResult } from "./interfaces.ts";
 
-/** The time limits for fetching a member's version and the member list. */
+/** The time limit for fetching a member's version. */
 export const VERSION_TIMEOUT_MS = 1_000;
-export const JOIN_TIMEOUT_MS = 10_000;
 
 export interface RemoteCluster {
   readonly clusterId: bigint;

@@ -26,7 +26,7 @@ const FIRST_PORT = 24_000;
 const BLOCKS = 400;
 const BLOCK_PORTS = 20;
 /** The number of members that fit in one block. */
-export const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
+const LOCAL_MEMBERS_MAX = BLOCK_PORTS / 2 - 1;
 
 /** @param host The host of a URL, with brackets around an IPv6 address. */
 export function isLoopbackUrlHost(host: string): boolean {
@@ -44,7 +44,7 @@ export function getClientScheme(cluster: TokenCluster): Scheme {
 }
 
 /** Returns members for one machine, on the ports that `seed` selects. */
-export function planLocalMembers(seed: string, count: number): readonly PlannedMember[] {
+function planLocalMembers(seed: string, count: number): readonly PlannedMember[] {
   const first = FIRST_PORT + (fnvHashText(seed, FNV_OFFSET_BASIS) % BLOCKS) * BLOCK_PORTS;
   return Array.from({ length: count }, (_, at) => ({
     name: `local${at + 1}`,

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
 export const STORE_TYPES = ["sqlite", "etcd"] as const;
-export type StoreType = (typeof STORE_TYPES)[number];
 
 /** A moment just after the fixtures were written, at which their token `old/expired` has expired. */
 const FIXTURE_NOW = Date.parse("2026-12-01T00:00:40Z");
