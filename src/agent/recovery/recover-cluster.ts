@@ -146,7 +146,7 @@ async function previewLeases(
     return await network.connect(machine.address, signal).previewLeases(state);
   } catch (cause) {
     if (!isExpectedError(cause)) throw cause;
-    // Anything else, such as an agent of an earlier version, need not keep the restore itself from working.
+    // Anything else, such as a timeout, need not keep the restore itself from working.
     if (cause.code !== "backup_damaged" && cause.code !== "backup_missing") return undefined;
     throw new RefusedError("not_recovered", `no data was changed: ${cause.problem}`, {
       advice: cause.advice,

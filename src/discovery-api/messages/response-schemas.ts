@@ -154,9 +154,9 @@ export const LIST_CHANGE = defineObject<status.ListChange>({
 
 /** These fields are in both the status and the admin API's summary. */
 const COMMON_FIELDS = {
-  kind: describeOptional(
+  kind: describe(
     defineChoice(["open", "dns", "signed"]),
-    "whether members register, the owner lists them, or the cluster reports them. Version 0.5 omits it",
+    "whether members register, the owner lists them, or the cluster reports them",
   ),
   state: describe(
     defineChoice(["waiting", "complete"]),
@@ -168,9 +168,9 @@ const COMMON_FIELDS = {
     INTEGER,
     "number of registrations, or of reported voting members. The registrations include proxies",
   ),
-  proxy_count: describeOptional(
+  proxy_count: describe(
     INTEGER,
-    "number of machines that have registered as proxies, whether or not they still run. Version 0.5 omits it",
+    "number of machines that have registered as proxies, whether or not they still run",
   ),
   created_at: describe(TIME, "time of creation"),
   expires_at: describeOptional(TIME, "time of expiry; absent if the token never expires"),

@@ -96,12 +96,12 @@ export interface ListChange {
 
 /** `/openapi.json` describes each field. */
 export interface TokenStatus {
-  readonly kind?: "open" | "dns" | "signed" | undefined;
+  readonly kind: "open" | "dns" | "signed";
   readonly state: "waiting" | "complete";
   readonly label?: string | undefined;
   readonly size: number;
   readonly registered: number;
-  readonly proxy_count?: number | undefined;
+  readonly proxy_count: number;
   readonly created_at: TimeText;
   readonly expires_at?: TimeText | undefined;
   readonly health?: "forming" | "healthy" | "degraded" | "down" | "split" | "silent" | undefined;

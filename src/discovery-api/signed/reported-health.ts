@@ -22,7 +22,10 @@ export const REPORT_INTERVAL_MS = 300_000;
 export const SILENT_AFTER_MS = REPORT_INTERVAL_MS + CLOCK_SKEW_MAX_MS;
 const YEAR_9999_MS = 253_370_764_800_000;
 
-/** Begins the reason of a machine whose member has failed. A new kind of announcement would be rejected by version 0.5. */
+/**
+ * Begins the reason of a machine whose member has failed. This is not a kind of announcement, because released agents and
+ * services reject a kind that they do not know.
+ */
 export const FAILURE_PREFIX = "its member has failed: ";
 const RUN_STATUS = "run `quorate status`, which says what to do";
 

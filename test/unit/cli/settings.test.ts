@@ -51,14 +51,14 @@ function readsVariable(flags: FlagGroups, variable: string): boolean {
   }
 }
 
-test("serve still has every flag and variable of 0.5", () => {
+test("serve still has every flag and variable of 0.6", () => {
   const isKept = (name: string): boolean =>
     findFlag(mergeFlagGroups(ACCEPTED_FLAGS), name) !== undefined &&
     readsVariable(ACCEPTED_FLAGS, toVariableName(name, "QUORATE_"));
   expect(split(RELEASED_SERVE_FLAGS).filter((name) => !isKept(name))).toEqual([]);
 });
 
-test("join still reads every variable of 0.5", () => {
+test("join still reads every variable of 0.6", () => {
   expect(split(RELEASED_JOIN_VARIABLES).filter((name) => !readsVariable(JOIN_FLAGS, name))).toEqual([]);
 });
 

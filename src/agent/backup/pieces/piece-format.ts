@@ -74,7 +74,7 @@ export function encodeRecord({ type, since, time, revision, body }: PieceRecord)
   return [head, body];
 }
 
-/** Marks a lease whose TTL is a guess. Version 0.5 ignores the mark, whereas it would reject a new type of record. */
+/** Marks a lease whose TTL is a guess. A lease's record stores the mark in place of a revision. */
 export const GUESSED = 1;
 /** An operator can revoke a lease that lasts too long, but not get its keys back. */
 const GUESSED_TTL_SECONDS = 3600;

@@ -36,7 +36,7 @@ export function formatTokenList(tokens: readonly TokenSummary[], now: number): s
 function formatMemberCount({ kind, registered, size, proxy_count: proxies }: TokenSummary): string {
   if (kind === "dns") return String(size);
   const members = `${Math.min(registered, size)}/${size}`;
-  return proxies ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
+  return proxies > 0 ? `${members}, ${plural(proxies, "proxy", "proxies")}` : members;
 }
 
 export function formatTokenDetails(token: TokenDetails): string {

@@ -82,10 +82,12 @@ test("quorate new --signed signs its flags into the token's descriptor", async (
 
 test("quorate new asks QUORATE_SERVER, which may have a path, and prints the DNS domain and its lifetime to standard error", async () => {
   const status = {
+    kind: "open",
     state: "waiting",
     summary: "",
     size: 7,
     registered: 0,
+    proxy_count: 0,
     missing: 7,
     client_port: 2379,
     permanent: true,

@@ -15,7 +15,16 @@ async function createClient(respond: RequestListener): Promise<DiscoveryClient> 
 const createClientWithResponse = (status: number, body: string): Promise<DiscoveryClient> =>
   createClient((_request, response) => response.writeHead(status).end(body));
 
-const SUMMARY = { hash: "h", token: "t", state: "waiting", size: 3, registered: 0, created_at: "2026-01-01" };
+const SUMMARY = {
+  hash: "h",
+  token: "t",
+  kind: "open",
+  state: "waiting",
+  size: 3,
+  registered: 0,
+  proxy_count: 0,
+  created_at: "2026-01-01",
+};
 const DETAILS = {
   ...SUMMARY,
   url: "u",
