@@ -27,6 +27,8 @@ import { makeTokenCreator, timeRegistrations } from "../time-registrations.ts";
 const WAITERS_PER_TOKEN = 20;
 /** The service accepts 20,000 long polls. Larger measurements use v3 watches, with one connection per token. */
 const LONG_POLLS_MAX = 10_000;
+/** The service allows no more, and only 8 streams on a connection. */
+const WATCHES_PER_STREAM = 4;
 const SAMPLES = 50;
 const POLL_QUERY = "?wait=true&recursive=true";
 
@@ -99,12 +101,10 @@ async function openWatches(discoveryUrl: string): Promise<Woken> {
     if (response.created && ++watches === WAITERS_PER_TOKEN) created.resolve();
     if (response.events.length > 0 && ++events === WAITERS_PER_TOKEN) woken.resolve();
   };
-  for (let at = 0; at < WAITERS_PER_TOKEN; at++)
-    connection.send(
-      connection.open(getMethodPath(rpc.Watch.method.watch), { onMessage, onEnd }),
-      request,
-      false,
-    );
+  for (let opened = 0; opened < WAITERS_PER_TOKEN; opened += WATCHES_PER_STREAM) {
+    const stream = connection.open(getMethodPath(rpc.Watch.method.watch), { onMessage, onEnd });
+    for (let at = 0; at < WATCHES_PER_STREAM; at++) connection.send(stream, request, false);
+  }
   await Promise.race([created.promise, woken.promise]);
   return () => woken.promise.finally(() => connection.close());
 }
