@@ -19,7 +19,7 @@ const WHOLE_GUIDE_TIMEOUT_MS = 2_400_000;
 const CLUSTER_VALUES = "mode=cluster,cluster.existingSecret=etcd-join";
 const DISASTER = "If every volume is lost";
 
-/** As in the guide. */
+/** The image that the packaged chart names, with the registry of the guide. */
 const IMAGE = `registry.example.com/team/quorate-etcd:${VERSION}`;
 const PREVIOUS_CHART = join(PREVIOUS_RELEASE, "deploy/helm/quorate");
 
