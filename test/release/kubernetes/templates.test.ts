@@ -100,13 +100,21 @@ test.for([CLUSTER_VALUES, { mode: "discovery" }])(
     expect(hooks).toHaveLength(2);
     const hookLabels = { "quorate/hook-of": "shop" };
     for (const { metadata, spec } of hooks) {
-      expect(metadata.labels).toEqual({ ...hookLabels, ...extra.commonLabels });
+      expect(metadata.labels).toEqual({ ...hookLabels, team: "shop" });
       expect(metadata.annotations).toMatchObject(extra.podAnnotations);
       expect(JSON.stringify(spec)).not.toMatch(/"(?:bucket|beside|before)"/);
     }
     expect(JSON.stringify(find(manifests, "NetworkPolicy shop"))).toContain(JSON.stringify(hookLabels));
   },
 );
+
+test("the labels by which Prometheus selects its objects win over the common labels", async (context) => {
+  const podMonitor = { enabled: true, labels: { release: "prometheus" } };
+  const commonLabels = { release: "shop", team: "shop" };
+  const manifests = await render(context, { ...CLUSTER_VALUES, podMonitor, commonLabels });
+  for (const title of ["PodMonitor shop", "PrometheusRule shop"])
+    expect(find(manifests, title)?.metadata.labels).toMatchObject({ release: "prometheus", team: "shop" });
+});
 
 test("a zero in env replaces the chart's default, and empty keys in a values file mean no values", async (context) => {
   const zero = await render(context, { ...CLUSTER_VALUES, env: { QUORATE_WATCHDOG: 0 } });
@@ -139,6 +147,8 @@ test.for([
   [`${CLUSTER},cluster.replicas=2`, "1, 3, 5, 7"],
   [`${CLUSTER},cluster.backup.to=backups`, "does not match"],
   [`${CLUSTER},cluster.backup.to=/tmp/backups`, "is on no volume"],
+  [`${CLUSTER},cluster.backup.to=/mnt/../tmp,extraVolumeMounts[0].mountPath=/mnt`, "is on no volume"],
+  [`${CLUSTER},networkPolicy.metricsFrom=null`, "metricsFrom"],
   [`${CLUSTER},cluster.persistence.size=8GB`, "does not match"],
   [`${CLUSTER},env.ETCD_DATA_DIR=/tmp`, "the chart sets ETCD_DATA_DIR itself"],
   [`${CLUSTER},podSecurityContext.enabled=true`, "podSecurityContext/enabled"],

@@ -104,7 +104,8 @@ test.for<[string, string, object, Installed]>([
 const SHOP = { "shop-members:agent": 2384 };
 const SUBCHART = { releaseName: "shop" };
 const DISCOVERY = { mode: "discovery", releaseName: "shop", secretKeys: [] };
-const NO_OWNER = { secretKeys: ["QUORATE_JOIN_URL", "owner.production.etcd"] };
+const NO_OWNER = { secretKeys: ["QUORATE_JOIN_URL"] };
+const COPIED = { secretKeys: ["QUORATE_JOIN_URL", "owner.production.etcd"] };
 
 test.for<[string, string | undefined, string, object, Record<string, number>]>([
   ["another mode", "the mode of etcd is not cluster", "", {}, { "etcd:http": 8087 }],
@@ -117,8 +118,18 @@ test.for<[string, string | undefined, string, object, Record<string, number>]>([
   ["a Secret that does not exist yet", undefined, "", { secretKeys: [] }, {}],
   ["running pods without an owner key", "-n team patch secret join", "unready", NO_OWNER, {}],
   ["hidden pods without an owner key", "{owner.team.etcd: ", "hidden", NO_OWNER, {}],
-  ["a copied Secret, whose pods have never started", undefined, "stopped", NO_OWNER, {}],
+  ["a copied Secret, whose pods have never started", undefined, "stopped", COPIED, {}],
 ])("for %s, the hook names this mistake: %s", async ([, reason, states, upgrade, services]) => {
   const mistake = await findMistake({ ...UPGRADE, ...upgrade }, pretend(states, { services }));
   expect(mistake ?? "none").toContain(reason ?? "none");
+});
+
+test.for([
+  ["has the key owner.production.etcd", COPIED],
+  ["is missing", { secretKeys: [] }],
+] as const)("the hook never advises to patch a Secret that %s", async ([reason, upgrade]) => {
+  const mistake = await findMistake({ ...UPGRADE, ...upgrade }, pretend("ready", {}));
+  expect(mistake).toContain(reason);
+  expect(mistake).toContain("cluster.existingSecret");
+  expect(mistake).not.toContain("patch");
 });

@@ -20,7 +20,7 @@ const SECRET_FOLDER = "/etc/quorate/join";
  * @param network As `openNetwork` returns it.
  */
 export async function findMistake(upgrade, network) {
-  const { mode, name, releaseName, namespace, secret, secretKeys } = upgrade;
+  const { mode, name, releaseName, namespace, secretKeys } = upgrade;
   const { findPort } = network;
   // Helm would rewrite the clients' Service before Kubernetes rejects the rest.
   if (await findPort(name, mode === "cluster" ? "http" : "client"))
@@ -40,16 +40,28 @@ export async function findMistake(upgrade, network) {
       );
   if (mode !== "cluster" || owners.includes(name)) return undefined;
 
-  const ownerKey = prefix + name;
   // The pods of a release with a copied Secret have never started. Never advise to let them.
   const answers = await askMembers(network);
   const isRunning = answers.some(({ answered }) => answered) || (await findPort(`${name}-ready`, "status"));
-  if (!isRunning) return undefined;
+  return isRunning ? `the new pods would not start, because ${explainSecret(upgrade)}` : undefined;
+}
+
+/** Says what to do about a Secret that lacks this release's owner key. */
+function explainSecret({ name, namespace, secret, secretKeys }) {
+  if (!secretKeys.includes("QUORATE_JOIN_URL"))
+    return `the Secret ${secret} is missing, or has no QUORATE_JOIN_URL; create it first, or correct cluster.existingSecret`;
+  const ownerKey = `owner.${namespace}.${name}`;
+  const separate = "uninstall this release, and give it a join URL of its own";
+  const otherKey = secretKeys.find((key) => key.startsWith("owner."));
+  if (otherKey !== undefined)
+    return (
+      `the Secret ${secret} has the key ${otherKey} instead of ${ownerKey}. Unless that is a typo, it belongs to another release, ` +
+      `so set cluster.existingSecret to this release's own Secret. If both releases already run with one join URL, ${separate}`
+    );
   // The key's value does not matter. Helm would escape the double quotes of an empty one when it shows this log.
   const patch = `stringData: {${ownerKey}: owner}`;
   return (
-    `the new pods would not start, because the Secret ${secret} lacks the key ${ownerKey}. ` +
-    "If it is a copy of another release's Secret, uninstall this release, and give it a join URL of its own. " +
+    `the Secret ${secret} lacks the key ${ownerKey}. If it is a copy of another release's Secret, ${separate}. ` +
     `Otherwise, run \`kubectl -n ${namespace} patch secret ${secret} -p '${patch}'\``
   );
 }

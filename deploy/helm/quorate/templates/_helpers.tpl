@@ -11,7 +11,7 @@ A subchart shares its release with others, so it adds its alias, which Helm puts
 {{- $default := .Chart.IsRoot | ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) }}
 {{- $name := .Values.fullnameOverride | default $default }}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,46}[a-z0-9])?$" $name) }}
-{{- fail (printf "%q cannot name a Service; set fullnameOverride to at most 48 letters, digits and hyphens, beginning with a letter" $name) }}
+{{- fail (printf "%q cannot name a Service; set fullnameOverride to at most 48 lower-case letters, digits and hyphens, beginning with a letter" $name) }}
 {{- end }}
 {{- $name }}
 {{- end }}
@@ -49,7 +49,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: {{ .Values.mode }}
 {{- end }}
 
-{{/* The pods of hooks share no label with the members, whose anti-affinity could keep them off every node. */}}
+{{/* The pods of hooks lack the members' selector labels, because the members' anti-affinity could keep them off every node. */}}
 {{- define "quorate.hookLabels" -}}
 quorate/hook-of: {{ include "quorate.name" . }}
 {{- end }}
@@ -60,7 +60,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end }}
 
-{{/* In all merges of labels, the chart's own win, because its selectors depend on them. */}}
+{{/* The chart's own labels win over commonLabels, because its selectors depend on them. */}}
 {{- define "quorate.metadata" -}}
 {{- $release := include "quorate.releaseLabels" . | fromYaml }}
 {{- $version := include "quorate.versionLabels" . | fromYaml -}}

@@ -27,8 +27,9 @@ annotations: {{- toYaml . | nindent 2 }}
 
 {{/* Hooks get podAnnotations too, because those may keep a service mesh from adding a sidecar that never ends. */}}
 {{- define "quorate.hookMetadata" -}}
-{{- $own := include "quorate.hookLabels" . | fromYaml -}}
-labels: {{- merge $own (.Values.commonLabels | default dict) | toYaml | nindent 2 }}
+{{- $own := include "quorate.hookLabels" . | fromYaml }}
+{{- $common := omit (.Values.commonLabels | default dict) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" -}}
+labels: {{- merge $own $common | toYaml | nindent 2 }}
 {{- with .Values.podAnnotations }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}

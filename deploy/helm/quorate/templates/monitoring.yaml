@@ -1,7 +1,7 @@
 {{- if .Values.podMonitor.enabled }}
 {{- $name := include "quorate.name" . }}
 {{- $isCluster := eq .Values.mode "cluster" }}
-{{- $metadata := merge (include "quorate.metadata" . | fromYaml) (dict "name" $name "labels" .Values.podMonitor.labels) }}
+{{- $metadata := mergeOverwrite (include "quorate.metadata" . | fromYaml) (dict "name" $name "labels" (.Values.podMonitor.labels | default dict)) }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {{- toYaml $metadata | nindent 2 }}

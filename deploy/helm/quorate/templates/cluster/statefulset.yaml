@@ -2,7 +2,7 @@
 {{- $cluster := .Values.cluster }}
 {{- $isMounted := false }}
 {{- range .Values.extraVolumeMounts }}
-{{- $isMounted = or $isMounted (hasPrefix (print (clean .mountPath) "/") (print $cluster.backup.to "/")) }}
+{{- $isMounted = or $isMounted (hasPrefix (print (clean .mountPath) "/") (print (clean $cluster.backup.to) "/")) }}
 {{- end }}
 {{- if and (hasPrefix "/" $cluster.backup.to) (not $isMounted) }}
 {{- fail (printf "cluster.backup.to is %s, which is on no volume; add one to extraVolumes and extraVolumeMounts" $cluster.backup.to) }}
