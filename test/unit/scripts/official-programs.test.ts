@@ -55,6 +55,17 @@ test("packaging fails and names the alternatives if the official Node cannot be 
   await expect(unpackOfficialNode(node, "", target)).rejects.toThrow(/503.*--node-archive.*--test-build/);
 });
 
+test("packaging follows a redirect, but not a loop", async () => {
+  const { node, target } = await publish();
+  const { url, close } = await serveHttp((request, response) =>
+    response.writeHead(302, { location: request.url === "/loop" ? "/loop" : node.url }).end(),
+  );
+  onTestFinished(close);
+  await expect(unpackOfficialNode({ ...node, url: `${url}/loop` }, "", target)).rejects.toThrow("status 302");
+  await unpackOfficialNode({ ...node, url: `${url}/${NAME}.tar.gz` }, "", target);
+  expect(readFileSync(join(target, "bin/node"), "utf8")).toBe("the bin/node");
+});
+
 test("packaging downloads through the proxy in HTTPS_PROXY", async () => {
   const tunnels: (string | undefined)[] = [];
   const proxy = createServer().on("connect", ({ url }, socket) => {
