@@ -121,7 +121,9 @@ function createTerminal(name: string, getShell: () => Shell): Terminal {
   return {
     follow,
     type(command, expected = "") {
-      const asOne = command.includes("\n") ? `{\n${command.replaceAll(/^/gm, "  ")}\n}` : command;
+      // In a console block, further lines would be taken for output, so put them all in one of bash's $'…' strings.
+      const escaped = command.replaceAll(/['\\]/g, "\\$&").replaceAll("\n", "\\n");
+      const asOne = command.includes("\n") ? `eval $'${escaped}'` : command;
       return follow(["```console", `$ ${asOne}`, expected, "```"].join("\n"));
     },
     async read(command) {
