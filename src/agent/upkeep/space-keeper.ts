@@ -237,6 +237,8 @@ export class SpaceKeeper {
     pause: (before: MemberStatus) => Promise<void> | void,
   ): Promise<void> {
     const context = this.#context;
+    // The member may have exited while the others were asked, and then nothing would ever clear the flag.
+    this.#signal.throwIfAborted();
     context.isDefragmenting = true;
     try {
       const before = await this.#readOwnStatus();

@@ -77,6 +77,22 @@ test(
   }, QUOTA),
 );
 
+// The agent waits five seconds for the silent machine, so at least one of these moments falls into that wait.
+test.for([3, 7, 11])(
+  "a member that exits while its agent asks the others does not hold them back (after %i s)",
+  (seconds) =>
+    scenario(async ({ m1, m2, m3, wait, becomeHealthy }, cluster) => {
+      m3.powerOff();
+      for (const { volume } of [m1, m2]) if (volume.data !== undefined) volume.data.dbBytes = 101_000;
+      await wait(seconds);
+      // A later defragmentation of this member would hide the fault.
+      must(m2.volume.data, () => "m2 has no data").dbBytes = 20_000;
+      m2.member?.exit(2);
+      m3.powerOn();
+      expect(await becomeHealthy()).toBe(cluster);
+    }, QUOTA)(),
+);
+
 test(
   "a full database does not keep a dead member from being replaced",
   scenario(async ({ world, m3, lose, wait, becomeHealthy }, cluster) => {
