@@ -102,6 +102,7 @@ const ROUTES: HttpTable = [
   ["PUT /{forHttp}/{n}", { body: "value=m{n}=http://m{n}.test:2380", rejection: 403 }],
   ["PUT /v2/keys/flood/{n}/_config/size", { body: "value=3" }],
   ["GET /{listed}", PAGE],
+  ["GET /{listed}?zone=a{n}.example.org"],
   ["PUT /{listed}/members", { ...ADMIN, body: `${LISTED}&member=m4=http://c{n}.test:2380` }],
   ["PUT /{listed}/members/m1", { ...ADMIN, body: "url=http://a{n}.test:2380" }],
   ["POST /{listed}/members", { body: `key=${ADMIN_KEY}&name=m2&url=http://b{n}.test:2380` }],
@@ -158,6 +159,8 @@ const UNLIMITED: Floods = {
 
 /** The statuses with which `--public` rejects custom tokens and zone transfers. */
 const PUBLIC_REJECTIONS: Readonly<Record<string, number>> = {
+  // The large token exceeds a public service's limit before it is complete, so it has no records to export.
+  "service http GET /{token}?zone=a{n}.example.org": 409,
   "service http PUT /v2/keys/flood/{n}/_config/size": 404,
   ...Object.fromEntries(["tcp AXFR", "tcp IXFR", "udp IXFR"].map((it) => [`service ${it}`, RCODE.REFUSED])),
 };
