@@ -1,7 +1,7 @@
 /** The reporter of the tests. A green run prints one screen, and a red run prints its failures last. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { DefaultReporter, type TestModule } from "vitest/node";
+import { DefaultReporter, type TestCase, type TestModule } from "vitest/node";
 
 /** `.ci/run` adds up its steps from this file, which holds `PASSED FAILED SKIPPED`. */
 const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
@@ -9,6 +9,15 @@ const COUNTS_FILE = join(import.meta.dirname, "../.cache/test-counts.txt");
 export class TestReporter extends DefaultReporter {
   /** Prints no list of files. `--reporter=verbose` shows every test. */
   protected override printTestModule(): void {}
+
+  /** Reports a failure at once, because a run can take over an hour and prints no summary if it is interrupted. */
+  override onTestCaseResult(test: TestCase): void {
+    super.onTestCaseResult(test);
+    const result = test.result();
+    if (result.state !== "failed") return;
+    this.log(`Failed: ${test.module.relativeModuleId} > ${test.fullName}`);
+    for (const { message } of result.errors) this.log(`  ${message.split("\n", 1)[0]}`);
+  }
 
   override onTestRunEnd(...args: Parameters<DefaultReporter["onTestRunEnd"]>): void {
     const [modules, unhandled] = args;
