@@ -47,11 +47,15 @@ test("many networks cannot fill a small store, and a compaction frees their hist
   // A member that is registered and deleted again leaves only history.
   const churned = `${await front.newToken("size=2")}/b1`;
   const large = new URLSearchParams({ value: `b=http://[fe80::1%25${"a".repeat(8000)}]:2380` });
-  while ((await create()).ok) {
-    expect((await send(churned, { method: "PUT", body: large })).status).toBe(201);
+  let created = await create();
+  for (; created.ok; created = await create()) {
+    const registered = await send(churned, { method: "PUT", body: large });
+    // The store is measured in the background, so a registration may be the first to find it full.
+    if ((await registered.text()).includes("the registry is nearly full")) continue;
+    expect(registered.status).toBe(201);
     expect((await send(churned, { method: "DELETE" })).status).toBe(200);
   }
-  expect(await (await create()).text()).toContain("the registry is nearly full");
+  expect(await created.text()).toContain("the registry is nearly full");
   const body = new URLSearchParams({ value: "a=http://10.0.0.1:2380" });
   expect((await fetch(`${url}/a1`, { method: "PUT", body })).status).toBe(201);
   expect((await fetch(url, { method: "DELETE" })).status).toBe(200);
