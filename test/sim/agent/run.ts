@@ -108,14 +108,17 @@ function drawSettings(random: Random, hasSignatures: boolean, disturbsFounding: 
 }
 
 /**
- * A rollback, a series of crashes and a hand-over take longer than most clusters survive the other faults. So some runs
- * begin with them, and the other faults and the restores follow.
+ * A rollback, a series of crashes and a hand-over take longer than most clusters survive the other faults. A swap of
+ * addresses and a failing watch only have their full effect while there is a quorum. So some runs begin with one of
+ * these, and the other faults and the restores follow.
  */
 function drawPrelude(seed: number, random: Random): { faults: Fault[]; forMs: number } | undefined {
   const others = PRELUDE.filter(() => random.chance(400));
   if (seed % 10 === 1) return { faults: ["rolledBack", ...others], forMs: random.pick([20_000, 60_000]) };
   if (seed % 20 === 13)
     return { faults: [random.pick(["leaderStuck", "overloaded"]), ...others], forMs: 90_000 };
+  if (seed % 40 === 19) return { faults: ["swappedAddresses", ...others], forMs: 30_000 };
+  if (seed % 40 === 39) return { faults: ["watchFails", ...others], forMs: 30_000 };
   return seed % 20 === 9 ? { faults: ["keepsCrashing", ...others], forMs: 120_000 } : undefined;
 }
 
