@@ -122,8 +122,10 @@ export function markRewound(backups: readonly ListedBackup[], target: RestoreTar
   const best = findBackup(related, target);
   const isReached = best !== undefined && getReach(best).revision === revision;
   const [next] = related
+    .filter((backup) => backup.revision > revision)
     .filter(
-      (backup) => backup.revision > revision && (best === undefined || backup.clusterId === best.clusterId),
+      (backup) =>
+        best === undefined || backup.clusterId === best.clusterId || isOfAdoptedSuccessor(backup, best),
     )
     .toSorted((a, b) => a.revision - b.revision);
   return backups.map((backup) => {
@@ -131,6 +133,18 @@ export function markRewound(backups: readonly ListedBackup[], target: RestoreTar
       (backup === next && !isReached) || (backup.isOfStoppedMember && backup.revision === revision);
     return isRewound ? { ...backup, reach: { ...startReach(backup), revision, isRewound } } : backup;
   });
+}
+
+/**
+ * Whether the backup's cluster has taken the earlier one's place through `quorate adopt`. Unlike a recovery, that raises
+ * the generation without raising the revisions, so both clusters can have the same revision.
+ */
+function isOfAdoptedSuccessor(backup: ListedBackup, earlier: ListedBackup): boolean {
+  return (
+    backup.clusterId !== earlier.clusterId &&
+    backup.generation > earlier.generation &&
+    toGeneration(backup.revision) === toGeneration(earlier.revision)
+  );
 }
 
 /** Repeats `markRewound` without the damaged backups, because a later backup may have their revisions too. */
@@ -207,8 +221,23 @@ export function explainShortfall(
 ): string | undefined {
   const omitted = listed.find(({ clusterId, reach }) => clusterId === backup.clusterId && reach?.rollback);
   const rollback = explainAbandoned(backup, listed, target) ?? (omitted ?? backup).reach?.rollback;
-  const reasons = [explainLimit(backup, listed, target, revisions), rollback];
+  const reasons = [
+    explainLimit(backup, listed, target, revisions),
+    rollback,
+    explainSharedRevision(backup, listed, target),
+  ];
   return reasons.filter((reason) => reason !== undefined).join("; ") || undefined;
+}
+
+/** Says if the operator may have meant a later cluster's revision with the same number. */
+function explainSharedRevision(
+  backup: ListedBackup,
+  listed: readonly ListedBackup[],
+  { revision }: RestoreTarget,
+): string | undefined {
+  const later = listed.find((each) => isOfAdoptedSuccessor(each, backup));
+  if (later === undefined || revision !== getReach(backup).revision) return undefined;
+  return `this is revision ${revision} of the EARLIER cluster ${backup.clusterId}, and cluster ${later.clusterId} may have had other data at that revision; to restore the later cluster, give a time from \`quorate backup list\``;
 }
 
 /** Says if a later backup shows that the cluster has lost the very state that is restored. It may be in another destination. */

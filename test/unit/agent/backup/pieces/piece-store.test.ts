@@ -8,6 +8,7 @@ import {
   findBackup,
   findContinuousRange,
 } from "#agent/rules/backups/restore-target.ts";
+import { GENERATION_REVISIONS } from "#agent/rules/lineage.ts";
 import type { RestoreTarget } from "#agent/rules/recovery/recovery-request.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { must } from "#lib/assert.ts";
@@ -78,6 +79,39 @@ test("revisions that have arrived together are split by their number, but never 
   );
   expect(await plan(stored, { ...LATEST, revision: 42 })).toMatchObject({ revision: 42 });
   expect(await plan(stored, { time: getArrival(42) })).toMatchObject({ revision: 40 });
+});
+
+describe("after another cluster has been adopted in place of the first one", () => {
+  const ADOPTED = { clusterId: "c2", generation: 2 };
+
+  test("a revision that only the adopted cluster has comes from its first backup", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(90, ADOPTED);
+    const planned = await plan(stored, { ...LATEST, revision: 47 });
+    expect(planned).toEqual({ from: 90, revision: 47, shortfall: undefined });
+  });
+
+  test("the first cluster never supplies a revision that the adopted one has not reached", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(90);
+    await stored.addBackup(45, { ...ADOPTED, time: getArrival(100) });
+    expect(await plan(stored, { ...LATEST, revision: 47 })).toMatchObject({ from: 45, revision: 45 });
+  });
+
+  test("a revision that both have gets a warning, and a time does not", async () => {
+    const { stored } = await storeChain();
+    await stored.addBackup(90, ADOPTED);
+    const { shortfall } = await plan(stored, { ...LATEST, revision: 25 });
+    expect(shortfall).toMatch(/revision 25 of the EARLIER cluster c1.* c2 /);
+    expect((await plan(stored, { time: getArrival(25) })).shortfall).toBeUndefined();
+  });
+});
+
+test("a recovered cluster has none of its predecessor's revisions", async () => {
+  const { stored } = await storeChain();
+  await stored.addBackup(2 * GENERATION_REVISIONS, { clusterId: "c2", generation: 2, time: getArrival(90) });
+  expect((await plan(stored, { ...LATEST, revision: 25 })).shortfall).toBeUndefined();
+  expect(await plan(stored, { ...LATEST, revision: 47 })).toMatchObject({ from: 10, revision: 40 });
 });
 
 describe("a chain ends before a piece that is", () => {
