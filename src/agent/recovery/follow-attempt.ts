@@ -107,7 +107,7 @@ export async function followGrowth(
       show(`Waiting for the agents to make room, because ${usage}`);
       if (clock.now() - progress.atMs < STALL_MS) continue;
       throw new RefusedError("not_recovered", `the new cluster has the data, but rejects writes: ${usage}`, {
-        // `quorate restart` would wait for the other voters, which cannot join a full cluster.
+        // `quorate restart` would need --force, because the other voters cannot join a full cluster.
         advice: "raise ETCD_QUOTA_BACKEND_BYTES and restart `quorate join` on every machine",
       });
     }

@@ -117,7 +117,10 @@ export const AWAIT_VOTER =
   "wait until `quorate status` shows that a new machine has become a voter, and run the command again";
 
 /** Whether there is a vacancy or a replacement under way. A forced restart would then cause an outage that waiting avoids. */
-export function isAwaitingVoter({ members, machines, size = 0 }: ClusterStatus): boolean {
+export function isAwaitingVoter({ members, machines, serving, size = 0 }: ClusterStatus): boolean {
+  // No machine can join during an alarm, and the restart may be what ends it, for example with a larger quota.
+  const { alarms = [] } = serving ?? {};
+  if (alarms.length > 0) return false;
   return listVoters(members).length < size || machines.some(({ activity }) => activity.leftMs !== undefined);
 }
 

@@ -77,6 +77,12 @@ test.for([
   expect(plan(machines, undefined, true)).toContain("m1");
 });
 
+test("a cluster with a vacancy is told to wait, unless an alarm keeps new machines out", () => {
+  const alarms = [{ type: "NOSPACE", member: "a1" }] as const;
+  expect(() => plan(makeCluster({ size: 3 }))).toThrow("has become a voter");
+  expect(() => plan(makeCluster({ size: 3, alarms }))).toThrow("to accept that pause, add --force");
+});
+
 test("a member that has failed needs no --force, whatever the state of the others", () => {
   expect(plan(makeCluster(FAILED))).toBe("m1");
   expect(plan(makeCluster({}, {}, {}, FAILED, "silent"), "a4")).toBe("m4");
