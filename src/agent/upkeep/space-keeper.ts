@@ -23,6 +23,7 @@ import {
   type MemberStatus,
 } from "../rules/machine-status.ts";
 import { formatMemberLabel, sharesUrl } from "../rules/members.ts";
+import { findJoiningLearner } from "../rules/membership/decide-join.ts";
 import { isReachable } from "../rules/membership/liveness.ts";
 import type { Survey } from "../rules/membership/survey.ts";
 import { needsQuotaBack } from "../rules/membership/watch-learner.ts";
@@ -204,6 +205,7 @@ export class SpaceKeeper {
     const shortage = checkRoomForCopy(own);
     if (shortage !== undefined)
       throw new LastingError("disk_full", shortage.problem, { advice: shortage.advice });
+    if (this.#isFull) await this.#removeDisplacedLearner(cluster, own);
     const others = await this.#checkOthers(cluster, own);
     if (own.member.role === "leader" && hasOtherVoter(others)) return this.#handOver(others);
     const work = (): Promise<void> =>
@@ -214,6 +216,26 @@ export class SpaceKeeper {
     // The lock prevents member changes meanwhile. A full database cannot grant the lock, but then nobody can change the
     // members either.
     await (this.#isFull ? work() : withClusterLock(cluster, work));
+  }
+
+  /**
+   * Removes a joining learner whose address this machine has taken. This member must be listed at that address before it
+   * is defragmented, and the ordinary removal needs the lock, which a full database does not grant.
+   */
+  async #removeDisplacedLearner(cluster: OpenCluster, own: OwnStatus): Promise<void> {
+    const { members = [] } = own.member.cluster ?? {};
+    if (!members.some((member) => member.isLearner && sharesUrl(member, own))) return;
+    const startMs = this.#clock.now();
+    const learner = findJoiningLearner(await cluster.survey());
+    if (learner === undefined || learner.id === this.#io.memberId || !sharesUrl(learner, own)) return;
+    // Only the alarm keeps other machines from changing the members, and it may have ended since the round began.
+    const { alarms = [] } = await this.#io.readCluster();
+    if (alarms.length === 0) return;
+    await cluster.remove(learner.id, getChangeTimeoutMs(startMs, this.#clock));
+    this.#context.machine.logger.warn(
+      { member: formatMemberLabel(learner) },
+      "removed a learner whose address this machine has taken",
+    );
   }
 
   async #handOver(others: readonly OtherMember[]): Promise<void> {

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { parseMaintenanceWindow } from "#agent/rules/space.ts";
 import { must } from "#lib/assert.ts";
 import { listVoters } from "#test/sim/agent/etcd/log.ts";
+import { rotateAddresses } from "#test/sim/agent/faults.ts";
 import { scenario } from "#test/sim/agent/script.ts";
 
 const QUOTA = { quotaBytes: 100_000 };
@@ -103,6 +104,29 @@ test(
     expect(await becomeHealthy()).toBe(cluster);
     expect(world.states.counts["defragmented while full"]).toBeGreaterThanOrEqual(2);
   }, QUOTA),
+);
+
+test.for(["leader", "follower"])(
+  "a full database gets room although the %s has swapped addresses with a learner",
+  (role) =>
+    scenario(
+      async ({ world, operator, wait, becomeHealthy }, cluster) => {
+        await operator.leave("m3");
+        const newcomer = world.addHost().powerOn();
+        newcomer.conditions.add("lagging");
+        expect(await world.waitFor(() => newcomer.member !== undefined, 60_000)).toBe(true);
+        await wait(2);
+        cluster.burstBytes = QUOTA.quotaBytes;
+        expect(await world.waitFor(() => cluster.isFull, 60_000)).toBe(true);
+        const voter = world.hosts.find(
+          ({ member }) => member?.serves && member.isLeader === (role === "leader"),
+        );
+        rotateAddresses([newcomer, must(voter, () => `no ${role}`)]);
+        newcomer.conditions.clear();
+        expect(await becomeHealthy()).toBe(cluster);
+      },
+      { ...QUOTA, isSpare: false, rejoin: false },
+    )(),
 );
 
 test(
