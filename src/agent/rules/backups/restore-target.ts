@@ -127,7 +127,8 @@ export function markRewound(backups: readonly ListedBackup[], target: RestoreTar
       (backup) =>
         best === undefined || backup.clusterId === best.clusterId || isOfAdoptedSuccessor(backup, best),
     )
-    .toSorted((a, b) => a.revision - b.revision);
+    // A compaction does not raise the revision, so the oldest of an idle cluster's backups has the most history.
+    .toSorted((a, b) => a.revision - b.revision || a.time - b.time);
   return backups.map((backup) => {
     const isRewound =
       (backup === next && !isReached) || (backup.isOfStoppedMember && backup.revision === revision);
@@ -235,9 +236,12 @@ function explainSharedRevision(
   listed: readonly ListedBackup[],
   { revision }: RestoreTarget,
 ): string | undefined {
-  const later = listed.find((each) => isOfAdoptedSuccessor(each, backup));
+  const [later] = listed
+    .filter((each) => isOfAdoptedSuccessor(each, backup))
+    .toSorted((a, b) => a.time - b.time);
   if (later === undefined || revision !== getReach(backup).revision) return undefined;
-  return `this is revision ${revision} of the EARLIER cluster ${backup.clusterId}, and cluster ${later.clusterId} may have had other data at that revision; to restore the later cluster, give a time from \`quorate backup list\``;
+  const start = `revision ${later.revision} (${formatTime(later.time)})`;
+  return `this is revision ${revision} of an EARLIER cluster (generation ${backup.generation}); the cluster that has taken its place (generation ${later.generation}) may have had other data at that revision, and its backups begin at ${start}`;
 }
 
 /** Says if a later backup shows that the cluster has lost the very state that is restored. It may be in another destination. */

@@ -81,6 +81,15 @@ test("revisions that have arrived together are split by their number, but never 
   expect(await plan(stored, { time: getArrival(42) })).toMatchObject({ revision: 40 });
 });
 
+test("of several backups with one revision, the oldest is rewound, because the others may be compacted", async () => {
+  const { stored } = await storeChain();
+  const oldest = await stored.addBackup(90);
+  await stored.addBackup(90, { time: getArrival(200) });
+  const target = { ...LATEST, revision: 47 };
+  const listed = await stored.pieces.addReach(await stored.backups.list(), { target });
+  expect(findBackup(listed, target)?.name).toBe(oldest.name);
+});
+
 describe("after another cluster has been adopted in place of the first one", () => {
   const ADOPTED = { clusterId: "c2", generation: 2 };
 
@@ -102,7 +111,7 @@ describe("after another cluster has been adopted in place of the first one", () 
     const { stored } = await storeChain();
     await stored.addBackup(90, ADOPTED);
     const { shortfall } = await plan(stored, { ...LATEST, revision: 25 });
-    expect(shortfall).toMatch(/revision 25 of the EARLIER cluster c1.* c2 /);
+    expect(shortfall).toMatch(/revision 25 of an EARLIER cluster .*generation 2.* begin at revision 90 /);
     expect((await plan(stored, { time: getArrival(25) })).shortfall).toBeUndefined();
   });
 });
