@@ -100,7 +100,12 @@ export default defineConfig({
       project("slow", [SLOW], { ...programs, isolate: true, experimental: { viteModuleRunner: false } }),
       project("sim", ["test/sim/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
       project("e2e", ["test/e2e/**/*.test.ts"], { ...programs, exclude: [SLOW] }),
-      project("etcd-store", BOTH_STORES, { ...programs, globalSetup: "test/support/store-server.ts" }),
+      project("etcd-store", BOTH_STORES, {
+        ...programs,
+        // These open no store, and count the timers of their whole process.
+        exclude: ["test/unit/discovery/service/{long-polls,refusal-writer}.*"],
+        globalSetup: "test/support/store-server.ts",
+      }),
       // Only these tests download packages, for which they may need the developer's proxy.
       project("release", ["test/release/**/*.test.ts"], { ...release, env: proxyVariables }),
     ],
