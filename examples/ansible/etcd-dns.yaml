@@ -5,6 +5,7 @@
   gather_facts: false
   become: false
   vars:
+    service_url: "{{ quorate_service | regex_replace('/$') }}"
     # This is the whole group, even with --limit.
     names: "{{ groups.etcd | map('extract', hostvars, 'inventory_hostname_short') }}"
     peer_urls: "{{ groups.etcd | map('extract', hostvars, 'etcd_peer_url') }}"
@@ -20,7 +21,7 @@
       block:
         - name: Find or create the token
           ansible.builtin.uri:
-            url: "{{ quorate_service }}/new"
+            url: "{{ service_url }}/new"
             method: POST
             headers:
               Idempotency-Key: "{{ quorate_key }}"
@@ -32,6 +33,15 @@
           check_mode: false
           no_log: true
 
+        # The token ends up in a URL, and the domain in your command lines, where a hostile service could inject a command.
+        - name: Check the response
+          ansible.builtin.assert:
+            that:
+              - token.content[-33:] is match('/[0-9a-f]{32}')
+              - token.x_quorate_domain | default('') is match('[a-z0-9_][a-z0-9_.-]*$')
+            fail_msg: The service did not return a token's URL and a valid domain.
+            quiet: true
+
         - name: Show the service's warnings
           ansible.builtin.debug: { msg: "{{ warning }}" }
           when: warning != ""
@@ -41,7 +51,7 @@
 
         - name: Set the members
           ansible.builtin.uri:
-            url: "{{ token.content }}/members"
+            url: "{{ service_url }}/{{ token.content[-32:] }}/members"
             method: PUT
             headers:
               Authorization: "{{ 'Bearer ' ~ token.x_quorate_owner_key if token.x_quorate_owner_key is defined else omit }}"

@@ -16,17 +16,21 @@ variable "access_key" {                   # only if the service runs with --new-
 }
 
 locals {
+  service = trimsuffix(var.service, "/")
   # An empty value resets a setting that you have removed from your configuration.
   settings = merge({ client-scheme = "", client-port = "", srv-name = "", label = "" }, var.settings)
   form = join("&", concat(
     [for name, url in var.members : "member=${urlencode("${name}=${url}")}"],
     [for name, value in local.settings : "${name}=${urlencode(value)}"],
   ))
+  # Only the token comes from the response, so that a hostile service cannot choose the address or add options for curl.
+  url     = "${local.service}/${regex("[0-9a-f]{32}$", data.http.token.response_body)}"
   warning = lookup(data.http.token.response_headers, "X-Quorate-Warning", "")
 }
 
+# The provider always follows redirects, so the service can have this one request repeated at another address.
 data "http" "token" {
-  url          = "${var.service}/new"
+  url          = "${local.service}/new"
   method       = "POST"
   request_body = local.form
   request_headers = merge(
@@ -37,6 +41,18 @@ data "http" "token" {
     postcondition {
       condition     = self.status_code == 200
       error_message = self.response_body
+    }
+    postcondition {
+      condition     = self.status_code != 200 || can(regex("/[0-9a-f]{32}$", self.response_body))
+      error_message = "The service did not return a token's URL."
+    }
+    # The domain ends up in your command lines, and the owner key in curl's configuration.
+    postcondition {
+      condition = self.status_code != 200 || can([
+        regex("^[0-9a-f]*$", lookup(self.response_headers, "X-Quorate-Owner-Key", "")),
+        regex("^\\w[\\w.-]*$", self.response_headers["X-Quorate-Domain"]),
+      ])
+      error_message = "The service did not return a valid domain and owner key."
     }
   }
 }
@@ -51,7 +67,7 @@ resource "terraform_data" "members" {
     command = "printf %s \"$REQUEST\" | curl -sS --fail-with-body --max-time 60 -X PUT --config -"
     environment = {
       REQUEST = <<-END
-        url = "${data.http.token.response_body}/members"
+        url = "${local.url}/members"
         data = "${local.form}"
         oauth2-bearer = "${lookup(data.http.token.response_headers, "X-Quorate-Owner-Key", "")}"
       END
@@ -68,6 +84,6 @@ check "service_accepts_the_code" {
 
 output "domain" { value = data.http.token.response_headers["X-Quorate-Domain"] } # for --discovery-srv
 output "url" {
-  value     = data.http.token.response_body
+  value     = local.url
   sensitive = true
 }

@@ -38,7 +38,11 @@ module "etcd_dns" {
   members    = var.code.members
   settings   = var.code.settings
 }
-output "domain" { value = module.etcd_dns.domain }\n`,
+output "domain" { value = module.etcd_dns.domain }
+output "url" {
+  value     = module.etcd_dns.url
+  sensitive = true
+}\n`,
   );
   await lab.ok(tofu, [folder, "init"], options);
   const run = (code: Code, ...args: string[]) => {
