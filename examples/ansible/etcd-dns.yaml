@@ -7,7 +7,9 @@
   vars:
     service_url: "{{ quorate_service | regex_replace('/$') }}"
     # This is the whole group, even with --limit.
-    names: "{{ groups.etcd | map('extract', hostvars, 'inventory_hostname_short') }}"
+    given_names: "{{ groups.etcd | map('extract', hostvars) | map(attribute='etcd_name', default='') }}"
+    host_names: "{{ groups.etcd | map('extract', hostvars, 'inventory_hostname_short') }}"
+    names: "{{ given_names | zip(host_names) | map('select') | map('first') }}" # etcd_name, or else the host's name
     peer_urls: "{{ groups.etcd | map('extract', hostvars, 'etcd_peer_url') }}"
     members: "{{ names | zip(peer_urls) | map('join', '=') | list }}"
     # An empty value resets a setting that you have removed from your inventory.
