@@ -9,11 +9,14 @@ terraform {
 variable "service" { type = string }      # such as https://discovery.example.com
 variable "members" { type = map(string) } # peer URLs by name
 variable "settings" { default = {} }      # other parameters of /new, such as client-scheme
-variable "key" { sensitive = true }       # from `openssl rand -hex 16`; the token is derived from it
 variable "access_key" {                   # only if the service runs with --new-key
   sensitive = true
   default   = ""
 }
+
+# Create a key for each cluster with `openssl rand -hex 16`. If two clusters share a key, a run for one moves the other's members.
+# Never compute it from a name, with md5() or uuidv5(), because a stranger could guess it and take over the token.
+variable "key" { sensitive = true }
 
 locals {
   service = trimsuffix(var.service, "/")
