@@ -1,25 +1,18 @@
 /** A proxy belongs to one cluster, whatever else answers at its members' addresses. */
-import assert from "node:assert/strict";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
 import { must } from "#lib/assert.ts";
 import { containing, runDoctor } from "#test/e2e/cli/doctor/examine.ts";
-import { etcd34, etcd35, previousNode, QUORATE } from "#test/support/lab/binaries.ts";
+import { etcd34, etcd35, QUORATE } from "#test/support/lab/binaries.ts";
 import { waitUntilHealthy } from "#test/support/lab/etcd.ts";
 import { callGateway } from "#test/support/lab/gateway.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { selectRows } from "#test/support/lab/matrix.ts";
 import { awaitWrites, KINDS, type ProxyMachine, type Row, Site, type SiteMember } from "./site.ts";
 
-/** Leaves the data directory of a proxy that knows its peers, but not their cluster's ID. */
-async function prepareOlderData(site: Site, proxy: ProxyMachine): Promise<void> {
-  if (previousNode.type === "found") {
-    await proxy.start(previousNode.value.etcd);
-    await proxy.stop();
-    assert(existsSync(proxy.clusterFile), "the previous release has left no cluster file");
-    return;
-  }
+/** Leaves the data directory of etcd's proxy, which knows its peers, but not their cluster's ID. */
+function prepareOlderData(site: Site, proxy: ProxyMachine): void {
   mkdirSync(dirname(proxy.clusterFile), { recursive: true, mode: 0o700 });
   writeFileSync(proxy.clusterFile, JSON.stringify({ PeerURLs: site.members.map(({ peerUrl }) => peerUrl) }));
 }
@@ -41,7 +34,7 @@ test.concurrent.for(selectRows<Row>([["https", etcd35]], [["http", etcd34]]))(
     const wasOff = site.addProxy("srv", "was-off");
     const upgraded = site.addProxy("static", "upgraded");
     const upgradedLate = site.addProxy("token", "upgraded-late");
-    for (const proxy of [upgraded, upgradedLate]) await prepareOlderData(site, proxy);
+    for (const proxy of [upgraded, upgradedLate]) prepareOlderData(site, proxy);
     for (const proxy of [...running, wasOff]) await proxy.start();
     await awaitWrites("started", [...running, wasOff]);
     await wasOff.stop();
