@@ -7,13 +7,13 @@ ln -s /mnt/release/* /mnt/deploy .
 for address in 192.0.2.53 10.0.1.1{0,1,2}; do ip address add $address dev lo; done
 printf '127.0.0.1 localhost server\n192.0.2.53 discovery.example.com\n' > /etc/hosts
 
-install_deb() { dpkg --install /mnt/release/quorate_0.7.0_*.deb > /dev/null 2>&1; }
+install_deb() { dpkg --install /mnt/release/quorate_0.8.0_*.deb > /dev/null 2>&1; }
 
 # install_previous deb|archive: installs the previous release, and links its packages into the current folder.
 install_previous() {
   ln -s /mnt/previous/* .
-  [ $1 = archive ] || { dpkg --install quorate_0.6.0_*.deb > /dev/null 2>&1; return; }
-  mkdir -p /opt/quorate && tar -xzf quorate-0.6.0-linux-*.tar.gz -C /opt/quorate && /opt/quorate/0.6.0/deploy/activate > /dev/null 2>&1
+  [ $1 = archive ] || { dpkg --install quorate_0.7.0_*.deb > /dev/null 2>&1; return; }
+  mkdir -p /opt/quorate && tar -xzf quorate-0.7.0-linux-*.tar.gz -C /opt/quorate && /opt/quorate/0.7.0/deploy/activate > /dev/null 2>&1
 }
 
 # start_member N SETTING…: starts infraN without waiting. infra1 is the unit quorate-node. The other members run in
