@@ -30,8 +30,8 @@ export async function changeTokens(service: Quorate): Promise<Responses> {
 
   const ownerKey = /^x-quorate-owner-key: (\S+)/im.exec(await send(service, ...REPEATABLE.owned))?.[1];
   await change("--fail-with-body", "-XDELETE", `-u:${ownerKey}`, await findPath(service, "owned"));
-  await change("-XPUT", "-dvalue=3", "/v2/keys/old/deleted/_config/size");
-  await change("/new?domain=old.example.com");
+  await change("-XPUT", "-dvalue=3", "/v2/keys/custom/deleted/_config/size");
+  await change("/new?domain=own.example.com");
   await change(`${await findPath(service, "removed")}?wait=true&recursive=true&waitIndex=1`);
   return responses;
 }

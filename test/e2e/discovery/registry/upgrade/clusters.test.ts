@@ -28,7 +28,7 @@ async function startDnsCluster(
 }
 
 test.concurrent.for(STORE_TYPES)(
-  "%s: after the upgrade, a waiting etcd boots, and a cluster with the host names of quorate 0.5 restarts and moves a member",
+  "%s: after the upgrade, a waiting etcd boots, and a cluster that booted from DNS restarts and moves a member",
   async (type, context) => {
     requireFound(context, namespaces);
     const site = await openSite(context, { addresses: [...ADDRESSES, SPARE], nameserver: "127.0.0.1" });
@@ -36,12 +36,12 @@ test.concurrent.for(STORE_TYPES)(
     const store = site.createStore[type]("upgraded");
     const old = await fillRegistry(site, store, LISTEN);
 
-    const url = old.url + (await findPath(old, "0.5-declared"));
+    const url = old.url + (await findPath(old, "dns"));
     const domain = await old.fetchDomain(url);
     let members = await startDnsCluster(site, domain, ADDRESSES);
     await site.etcdctl(ENDPOINT, "put", "greeting", "hello");
     const peerUrl = /infra2, (\S+),/.exec(await site.etcdctl(ENDPOINT, "member", "list"))?.[1];
-    expect(peerUrl).toMatch(/^http:\/\/[0-9a-f]+\.dns/);
+    expect(peerUrl).toBe(`http://infra2.${domain}:2380`);
 
     const flags = ["--discovery", await old.newToken("size=2")];
     const waiting = await startMember(lab, etcd, { name: "early", flags, place });

@@ -1,18 +1,18 @@
-/** Lets the previous release take over the data of quorate 0.5, and add every kind of token. */
+/** Lets the previous release fill an empty registry with every kind of token. */
 import { expect } from "vitest";
 import { startMember } from "#test/support/lab/etcd.ts";
 import { eventually } from "#test/support/lab/eventually.ts";
 import type { Quorate, QuorateOptions } from "#test/support/lab/quorate.ts";
-import { AS_ADMIN, findPath, PUBLIC_URL, type Site } from "./site.ts";
+import { AS_ADMIN, PUBLIC_URL, type Site } from "./site.ts";
 import type { Store } from "./stores.ts";
 
 export const ADDRESSES = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 const MEMBERS = ADDRESSES.map((address, at) => `member=infra${at}=http://${address}:2380`).join("&");
 const SETTINGS = "client-port=4001&srv-name=Blue";
+const SHORT_TTL_MS = 1000;
 
-/** The arguments of curl for the requests that have an idempotency key. The first one was sent to quorate 0.5. */
+/** The arguments of curl for the requests that have an idempotency key. */
 export const REPEATABLE = {
-  old: withKey("old", "label=0.5-idempotent&size=1&member=infra0=http://10.0.1.10:2380"),
   defaults: withKey("defaults", ""),
   open: withKey("open", `label=keyed-open&size=5&domain=Open.Example.COM.&${SETTINGS}`),
   dns: withKey("dns", `label=keyed-dns&domain=DNS.Example.com&${SETTINGS}&${MEMBERS}`),
@@ -27,20 +27,22 @@ function withKey(name: string, query: string): readonly string[] {
 
 /** Returns the previous release, which is still running. */
 export async function fillRegistry(site: Site, store: Store, options: QuorateOptions = {}): Promise<Quorate> {
-  const nowMs = Date.now();
-  site.clock.set(nowMs);
-  await store.loadFixture(nowMs);
+  site.clock.set(Date.now());
   const strict = await site.serve("previous", store, {
-    flags: ["--require-owner-key", `--new-key=${site.keyFile}`],
+    flags: ["--require-owner-key", `--new-key=${site.keyFile}`, `--token-ttl=${SHORT_TTL_MS}ms`],
   });
-  await new Writer(site, strict).create(...REPEATABLE.owned);
+  const early = new Writer(site, strict);
+  await early.create(...REPEATABLE.owned);
+  await early.send("-XPUT", AS_ADMIN, "-dvalue=2", "/v2/keys/custom/expired/_config/size");
+  site.clock.advance(2 * SHORT_TTL_MS);
+  await strict.program.waitForOutput(/deleted expired tokens/);
   await strict.program.stop();
 
   const service = await site.serve("previous", store, options);
   const writer = new Writer(site, service);
   await addOpenTokens(writer, service);
   await addCustomTokens(writer);
-  await addDnsTokens(writer, service);
+  await addDnsTokens(writer);
   await addSignedTokens(site, service);
   for (const request of [REPEATABLE.defaults, REPEATABLE.open, REPEATABLE.dns])
     await writer.create(...request);
@@ -76,29 +78,36 @@ async function addOpenTokens(writer: Writer, service: Quorate): Promise<void> {
 }
 
 async function addCustomTokens(writer: Writer): Promise<void> {
-  for (const name of ["live", "deleted"]) {
+  for (const name of ["live", "deleted", "again"]) {
     await writer.send("-XPUT", "-dvalue=2", `/v2/keys/custom/${name}/_config/size`);
     await writer.register(`/v2/keys/custom/${name}`, 0);
   }
-  await writer.send("-XDELETE", "/v2/keys/custom/deleted?recursive=true");
+  for (const name of ["deleted", "again"])
+    await writer.send("-XDELETE", `/v2/keys/custom/${name}?recursive=true`);
+  await writer.send("-XPUT", "-dvalue=3", "/v2/keys/custom/again/_config/size");
   await writer.putV3("/custom-v3/_config/size", "1");
   await writer.putV3("/custom-v3/members/c0", "m0=http://10.0.2.10:2380");
 }
 
-async function addDnsTokens(writer: Writer, service: Quorate): Promise<void> {
+async function addDnsTokens(writer: Writer): Promise<void> {
   await writer.create(`/new?label=dns&${MEMBERS}`);
   // The last name looks like a member ID.
   await writer.create(
     "/new?label=dns-names&member=Upper=https://%5Bfd00::1%5D:2380&member=named=https://etcd.example.net:2380&member=abc123=https://10.0.1.12:7001",
   );
-  for (const path of [
-    await writer.create(`/new?label=dns-edited&${MEMBERS}`),
-    await findPath(service, "0.5-edited"),
-  ]) {
-    await writer.send("-XPUT", "-durl=http://10.0.3.10:2380", `${path}/members/infra0`);
-    await writer.send("-XPUT", "-durl=http://10.0.3.13:2380", `${path}/members/Infra3`);
-    await writer.send("-XDELETE", `${path}/members/infra1`);
-  }
+
+  const edited = await writer.create(`/new?label=dns-edited&${MEMBERS}`);
+  await writer.send("-XPUT", "-durl=http://10.0.3.10:2380", `${edited}/members/infra0`);
+  await writer.send("-XPUT", "-durl=http://10.0.3.13:2380", `${edited}/members/Infra3`);
+  await writer.send("-XDELETE", `${edited}/members/infra1`);
+
+  const replaced = await writer.create(`/new?label=dns-replaced&${MEMBERS}`);
+  const list = `-d${MEMBERS}&member=infra3=http://10.0.3.13:2380&client-scheme=https`;
+  await writer.send("-XPUT", list, `${replaced}/members`);
+
+  const restored = await writer.create(`/new?${MEMBERS}`);
+  await writer.send("-XDELETE", restored);
+  await writer.send("-XPUT", AS_ADMIN, `-dlabel=dns-restored&${MEMBERS}`, `/admin/tokens${restored}`);
 }
 
 async function addSignedTokens(site: Site, service: Quorate): Promise<void> {

@@ -9,25 +9,11 @@ import { AS_ADMIN, listTokens, type Site } from "./site.ts";
 export type Responses = Record<string, string>;
 
 export const ZONES = ["discovery.internal", "example.com"];
-const TOMBSTONES = ["old/deleted", "old/expired", "custom/deleted"];
+const TOMBSTONES = ["custom/deleted", "custom/expired"];
 const SEPARATOR = "\n-- end of response --\n";
 
 /** Each pattern undoes a change that this version makes on purpose, so that everything else can be compared. */
-const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [
-  [/(?<=IN SRV 0 )1(?= )/g, "0"],
-  [/^client\.\S+ \d+ IN (?:A|AAAA) \S+$/g, ""],
-  [/\s*"client_(?:scheme|url|url_problem)": ?"[^"]*",/g, ""],
-  [/; if the peer URLs in `etcdctl member list` are IP addresses, use [^"]*/g, ""],
-  [
-    /a new cluster needs a new key; if a running .*/g,
-    "a running cluster needs no new token, and a new cluster needs a new key",
-  ],
-  [/(run `etcdctl member remove ID`, with [^"]*), and then (stop \w+)/g, "$2 and $1"],
-  [/^X-Quorate-Domain: .*\n/gm, ""],
-  // A repeated request for a DNS token warns that the token is random, and may warn that the list differs.
-  [/(?<=^X-Quorate-Warning: ).*this token is older than quorate 0\.7,.*can restore it(?:; )?/gm, ""],
-  [/^X-Quorate-Warning: \n/gm, ""],
-];
+const NEW_IN_THIS_VERSION: readonly (readonly [RegExp, string])[] = [];
 
 function hideNewFeatures(text: string): string {
   return NEW_IN_THIS_VERSION.reduce((rest, [pattern, old]) => rest.replaceAll(pattern, old), text);
@@ -69,7 +55,7 @@ export async function listReadPaths(service: Quorate): Promise<string[]> {
     "label=dns",
     "created-by=ops",
     "refused=true",
-    "domain=old.example.com",
+    "domain=own.example.com",
   ];
   return [...paths, ...filters.map((filter) => `/admin/tokens?${filter}`)];
 }

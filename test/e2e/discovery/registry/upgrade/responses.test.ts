@@ -1,6 +1,7 @@
 /** Clients cannot tell that the registry was upgraded, or restored from a backup of the previous release. */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
 import { changeTokens } from "./change-tokens.ts";
 import { fillRegistry } from "./fill-registry.ts";
@@ -23,14 +24,18 @@ test.concurrent.for(STORE_TYPES)(
       site.serve("current", store),
       readRegistry(site, reference),
     ]);
-    expect(service.program.output).toContain("upgrading the registry");
+    expect(service.program.output).not.toContain("upgrading the registry");
     context.expect.soft(await readRegistry(site, service)).toEqual(before);
     expect(await readSerial(site, service)).toBeGreaterThanOrEqual(serial);
 
     context.expect.soft(await changeTokens(service)).toEqual(await changeTokens(reference));
     await Promise.all([service.restart("SIGTERM"), reference.restart("SIGTERM")]);
-    expect(service.program.output).not.toContain("upgrading the registry");
     expect(await readHttpAndDns(site, service)).toEqual(await readHttpAndDns(site, reference));
+
+    // Both versions have the same format, so a rollback needs no backup, and keeps the changes.
+    await Promise.all([service.program.stop(), reference.restart("SIGTERM")]);
+    const rolledBack = await site.serve("previous", store);
+    expect(await readHttpAndDns(site, rolledBack)).toEqual(await readHttpAndDns(site, reference));
   },
 );
 
@@ -75,10 +80,14 @@ test.concurrent("a backup that the new command takes before the upgrade of SQLit
   }
 });
 
-test.concurrent("a SQLite registry of quorate 0.5 is rejected and left unchanged", async (context) => {
+test.concurrent("a SQLite registry whose format is too old is rejected and left unchanged", async (context) => {
   const site = await openSite(context);
   const store = site.createStore.sqlite("skipped");
-  store.loadFixture(Date.now());
+  const old = await site.serve("previous", store);
+  await old.program.stop();
+  const database = new DatabaseSync(store.file);
+  database.exec("PRAGMA user_version = 19");
+  database.close();
   const bytes = readFileSync(store.file);
   const upgrade = await site.beginUpgrade(store);
   await upgrade.waitForOutput(/format 19.*quorate 0\.6/s);

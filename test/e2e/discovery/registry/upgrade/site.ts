@@ -22,7 +22,7 @@ import { EtcdStore, SqliteStore, type Store } from "./stores.ts";
 
 export type Version = "previous" | "current";
 
-/** The fixtures' member IDs depend on this URL. It also makes the responses of different front ends comparable. */
+/** All services share this URL, which makes the responses of different front ends comparable. */
 export const PUBLIC_URL = "http://127.0.0.1:8087";
 const KEY = "0123456789abcdef";
 /** The argument with which curl sends the admin key. */

@@ -1,22 +1,14 @@
 /** The two places for a registry, as their administrator sees them: a folder, or a prefix in etcd. */
-import { cpSync, mkdirSync, readFileSync } from "node:fs";
+import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 
 export const STORE_TYPES = ["sqlite", "etcd"] as const;
-
-/** A moment just after the fixtures were written, at which their token `old/expired` has expired. */
-const FIXTURE_NOW = Date.parse("2026-12-01T00:00:40Z");
-/** Matches the fixtures' times, in milliseconds since 1970. The keys in etcd pad them with zeros. */
-const FIXTURE_TIMES = /(?<=\b0*)1796\d{9}\b/g;
 
 export interface Store {
   /** The flags of `quorate serve` and `quorate registry backup`. */
   readonly flags: readonly string[];
   /** The flags of `quorate registry copy` that make this store its target. */
   readonly targetFlags: readonly string[];
-  /** Fills the empty store with the data of quorate 0.5. */
-  loadFixture(nowMs: number): Promise<void> | void;
   /** Copies the stored bytes to a new store, without quorate's help. No service may be running. */
   clone(name: string): Promise<Store> | Store;
 }
@@ -33,13 +25,6 @@ export class SqliteStore implements Store {
     this.file = join(dir, "registry.db");
     this.flags = [`--data-dir=${dir}`];
     this.targetFlags = [`--to=${dir}`];
-  }
-
-  loadFixture(nowMs: number): void {
-    const database = new DatabaseSync(this.file);
-    database.exec("PRAGMA journal_mode=WAL");
-    database.exec(readFixture("registry-0.5.sql", nowMs));
-    database.close();
   }
 
   clone(name: string): SqliteStore {
@@ -73,14 +58,9 @@ export class EtcdStore implements Store {
     this.targetFlags = [`--to=${server.url}`, `--store-prefix=${this.#prefix}`];
   }
 
-  async loadFixture(nowMs: number): Promise<void> {
-    const lines = readFixture("registry-0.5.txt", nowMs).matchAll(/^(\S+) (.*)$/gm);
-    await this.#write([...lines].map(([, key = "", value = ""]) => [key, value]));
-  }
-
   async clone(name: string): Promise<EtcdStore> {
     const clone = new EtcdStore(this.#server, `${this.#name}-${name}`);
-    await clone.#write(Object.entries(await this.read("")));
+    await clone.write(Object.entries(await this.read("")));
     return clone;
   }
 
@@ -93,18 +73,12 @@ export class EtcdStore implements Store {
     );
   }
 
-  async #write(pairs: readonly (readonly [key: string, value: string])[]): Promise<void> {
+  async write(pairs: readonly (readonly [key: string, value: string])[]): Promise<void> {
     const success = pairs.map(([key, value]) => ({
       request_put: { key: toBase64(this.#prefix + key), value: toBase64(value) },
     }));
     await this.#server.post("/v3/kv/txn", { success });
   }
-}
-
-/** Moves the fixture's times to the present, so that its tokens have the same age in every run. */
-function readFixture(name: string, nowMs: number): string {
-  const text = readFileSync(join(import.meta.dirname, name), "utf8");
-  return text.replaceAll(FIXTURE_TIMES, (time) => String(Number(time) - FIXTURE_NOW + nowMs));
 }
 
 function toBase64(text: string): string {
