@@ -93,7 +93,6 @@ test("the previous release's charts upgrade without losing a write, beside a sub
 
   // With --reuse-values, the new chart gets none of its new defaults.
   const upgrade = (name: string) => `helm upgrade ${name} "$CHART" --reuse-values --set image.tag=${TAG}`;
-  await addOwnerAsAdvised(node, upgrade("etcd"));
   await run(node, upgrade("etcd"));
   await upgradeSubchart(node, lab);
   await run(node, `${upgrade("discovery")} --wait && kubectl rollout status statefulset/etcd`);
@@ -167,7 +166,7 @@ async function startWriter(node: KubernetesNode): Promise<void> {
   await run(node, `sed s/VERSION/${TAG}/ ${join(import.meta.dirname, "writer.yaml")} | kubectl create -f -`);
 }
 
-/** Installs a release of the previous chart, or of a parent that includes it, with a Secret of that time. */
+/** Installs a release of the previous chart, or of a parent that includes it, and creates its Secret. */
 async function installPrevious(
   node: KubernetesNode,
   name: string,
@@ -177,7 +176,7 @@ async function installPrevious(
   const create = `kubectl exec service/discovery -- quorate new --signed --size ${size}`;
   await run(
     node,
-    `kubectl create secret generic ${name}-join --from-literal QUORATE_JOIN_URL="$(${create})"`,
+    `kubectl create secret generic ${name}-join --from-literal owner.default.${name}= --from-literal QUORATE_JOIN_URL="$(${create})"`,
   );
   await run(node, `helm install ${name} ${args} --wait`);
 }
@@ -204,12 +203,13 @@ async function upgradeSubchart(node: KubernetesNode, lab: Lab): Promise<void> {
   await run(node, 'mkdir -p legacy/charts && cp "$PREVIOUS" legacy/charts');
   writeFileSync(join(lab.dir, "legacy/Chart.yaml"), "{ apiVersion: v2, name: legacy, version: 1.0.0 }");
   writeFileSync(join(lab.dir, "legacy/values.yaml"), JSON.stringify({ quorate }));
-  await installPrevious(node, "legacy", 1, "./legacy");
+  await installPrevious(node, "legacy", 1, "./legacy --set quorate.fullnameOverride=legacy");
   await run(node, "kubectl exec legacy-0 -- quorate ctl put kept yes");
   await run(node, 'rm legacy/charts/* && cp "$CHART" legacy/charts');
-  const upgrade = "helm upgrade legacy ./legacy --wait";
+  const upgrade = "helm upgrade legacy ./legacy --reset-values --wait";
   expect(await run(node, `! ${upgrade}`)).toContain("fullnameOverride to legacy.");
   const keepingName = `${upgrade} --set quorate.fullnameOverride=legacy`;
+  await run(node, `kubectl patch secret legacy-join --patch '{"data":{"owner.default.legacy":null}}'`);
   await addOwnerAsAdvised(node, keepingName);
   await run(node, keepingName);
   expect(await run(node, "kubectl exec legacy-0 -- quorate ctl get kept")).toContain("yes");
