@@ -30,9 +30,18 @@ const QUERY_OPTIONS = { timeout: 1000, tries: 2 };
 const NOT_SERVED = new Set(["ENOTFOUND", "ENODATA", "EREFUSED", "EBADNAME"]);
 /** The most answers to remember. The oldest name is dropped first. */
 const ANSWERS_MAX = 1024;
+/** If a name is known, a lookup that takes longer than this gives way to the last answer. */
+const FRESH_ANSWER_MS = 200;
+
+interface LastAnswer {
+  found?: readonly string[];
+  /** Whether the last lookup has failed or is late. */
+  isFailing?: boolean;
+  running?: Promise<readonly string[]> | undefined;
+}
 
 let nameServers: readonly HostPort[] = [];
-const lastAnswers = new Map<string, readonly string[]>();
+const lastAnswers = new Map<string, LastAnswer>();
 
 /**
  * Sets the name servers for all later lookups and outgoing connections of this process. An empty list restores the
@@ -52,9 +61,14 @@ export const systemResolver: NameResolver = {
     return records.map(({ priority, name: target, port }) => ({ priority, target, port }));
   },
   async addresses(host) {
-    const served = await lookUpCached(host, () => resolveWithNameServers(host));
+    const served = await askNameServers(host, () => resolveWithNameServers(host));
     return served.length > 0 ? served : resolveWithSystem(host);
   },
+};
+
+/** Like `systemResolver`, but a name also keeps its last addresses while the system's name server is down. */
+export const lastingResolver: AddressResolver = {
+  addresses: (host) => lookUpOrRecall(`any ${host}`, () => systemResolver.addresses(host)),
 };
 
 /**
@@ -107,35 +121,69 @@ export async function resolveWithNameServers(host: string): Promise<readonly str
   return (await Promise.all(answers)).flatMap((addresses) => sortCopy(addresses));
 }
 
-/**
- * Returns the result of the previous lookup if there is one, and refreshes it in the background. Peers can therefore
- * reconnect without delay while the name server is down, or after their token has expired.
- */
-async function lookUpCached(
+/** Returns an empty list without `--name-server`, or if those servers have never given an answer. */
+async function askNameServers(
   key: string,
   query: () => Promise<readonly string[]>,
 ): Promise<readonly string[]> {
-  if (nameServers.length === 0) return [];
-  const refreshed = query()
-    .catch(() => [])
-    .then((found) => {
-      if (found.length > 0 || !lastAnswers.has(key)) lastAnswers.set(key, found);
-      if (lastAnswers.size > ANSWERS_MAX) lastAnswers.delete(lastAnswers.keys().next().value ?? "");
-      return found;
-    });
-  return lastAnswers.get(key) ?? refreshed;
+  return nameServers.length === 0 ? [] : lookUpOrRecall(key, () => query().catch(() => []));
+}
+
+/**
+ * Looks a name up, and falls back to its last answer if the lookup fails, finds nothing or is late. Until a lookup
+ * succeeds again, callers get that answer at once. Peers can therefore reconnect without delay while the name server is
+ * down, or after their token has expired. Callers share a lookup, because the system's resolver only runs a few at a time.
+ * @throws the error of `query`, if there is no last answer.
+ */
+async function lookUpOrRecall(
+  key: string,
+  query: () => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  const last = lastAnswers.get(key) ?? {};
+  lastAnswers.set(key, last);
+  if (lastAnswers.size > ANSWERS_MAX) lastAnswers.delete(lastAnswers.keys().next().value ?? "");
+  last.running ??= refreshAnswer(last, query);
+  if (last.found === undefined) return last.running;
+  if (last.isFailing !== true) {
+    const late = Promise.withResolvers<void>();
+    const timer = setTimeout(() => {
+      last.isFailing = true;
+      late.resolve();
+    }, FRESH_ANSWER_MS);
+    await Promise.race([last.running, late.promise]);
+    clearTimeout(timer);
+  }
+  return last.found;
+}
+
+async function refreshAnswer(
+  last: LastAnswer,
+  query: () => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  try {
+    const found = await query();
+    last.isFailing = found.length === 0;
+    if (found.length > 0 || last.found === undefined) last.found = found;
+    return found;
+  } catch (error) {
+    if (last.found === undefined) throw error;
+    last.isFailing = true;
+    return last.found;
+  } finally {
+    last.running = undefined;
+  }
 }
 
 /** Returns the names in an address's PTR records, or throws. */
 export async function resolveReverse(address: string): Promise<readonly string[]> {
-  const served = await lookUpCached(`PTR ${address}`, async () => (await openResolver()).reverse(address));
+  const served = await askNameServers(`PTR ${address}`, async () => (await openResolver()).reverse(address));
   return served.length > 0 ? served : dns.reverse(address);
 }
 
 /** Returns the `lookup` option for a socket, or undefined if Node's default will do. */
-export function createSocketLookup(): LookupFunction | undefined {
-  if (nameServers.length === 0) return undefined;
-  const lookUp = callbackify((host: string) => systemResolver.addresses(host));
+export function createSocketLookup(resolver?: AddressResolver): LookupFunction | undefined {
+  if (resolver === undefined && nameServers.length === 0) return undefined;
+  const lookUp = callbackify((host: string) => (resolver ?? systemResolver).addresses(host));
   return (host, { all }, done) =>
     lookUp(host, (error, found) => {
       const each = (error === null ? found : []).map((address) => ({ address, family: isIP(address) }));

@@ -9,7 +9,7 @@ import { IoTimeout } from "#lib/io-timeout.ts";
 import { withoutZone } from "#lib/ipv6-zone.ts";
 import { http } from "#lib/node-http.ts";
 import { loadNodeTls } from "#lib/node-tls.ts";
-import { createSocketLookup } from "#lib/resolver.ts";
+import { type AddressResolver, createSocketLookup } from "#lib/resolver.ts";
 import { chooseTrust } from "../pki/trust.ts";
 import { type DialTarget, formatHostHeader, toDialTarget } from "./dial-target.ts";
 import type { HandshakeAllowance } from "./handshake-allowance.ts";
@@ -20,6 +20,8 @@ export type ConnectTls = () => ConnectionOptions;
 export interface DialOptions {
   /** Used if the target is secure. It may set `ALPNProtocols`. */
   readonly tls?: ConnectTls | undefined;
+  /** The default is `systemResolver`. */
+  readonly resolver?: AddressResolver | undefined;
   /** The limit for connecting. Absent or 0 means no limit. */
   readonly dialTimeoutMs?: number | undefined;
   /** The limit for the TLS handshake that follows. The default is `dialTimeoutMs`. */
@@ -61,7 +63,9 @@ export function openSocket(target: DialTarget, options: DialOptions, tunnel?: So
   const { host, port, socketPath, secure } = target;
   const { tls, dialTimeoutMs = 0, handshakeTimeoutMs = dialTimeoutMs, allowance, onProgress } = options;
   const address =
-    socketPath === undefined ? { host, port, lookup: createSocketLookup() } : { path: socketPath };
+    socketPath === undefined
+      ? { host, port, lookup: createSocketLookup(options.resolver) }
+      : { path: socketPath };
   const socket = secure
     ? loadNodeTls().connect({ ...address, ...buildTlsOptions(target, tls?.()), socket: tunnel })
     : connectPlain(address);

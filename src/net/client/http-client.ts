@@ -65,7 +65,7 @@ export async function requestMember(
   options: MemberRequestOptions,
 ): Promise<HttpResponse> {
   const { method, path } = request;
-  const { tls, dialTimeoutMs, allowance, pool, signal } = options;
+  const { tls, resolver, dialTimeoutMs, allowance, pool, signal } = options;
   const timeoutMs = allowance?.extend(options.timeoutMs) ?? options.timeoutMs;
   const createUnreachableError = (reason: string, cause?: unknown): EnvironmentError =>
     new PeerUnreachableError(url + path, reason, { cause });
@@ -78,6 +78,7 @@ export async function requestMember(
     method,
     headers: buildHeaders(request),
     tls,
+    resolver,
     dialTimeoutMs,
     allowance,
     onProgress: () => timer.refresh(),

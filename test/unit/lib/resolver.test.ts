@@ -1,8 +1,10 @@
-import { expect, onTestFinished, test } from "vitest";
+import systemDns from "node:dns/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { DnsServer } from "#discovery/dns/server.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import {
   describeLookupFailure,
+  lastingResolver,
   resolveWithNameServers,
   resolveWithSystem,
   systemResolver,
@@ -69,6 +71,30 @@ test("a host keeps its last address after its token is deleted, and while the na
     expect(await resolveWithNameServers("m.a.test").catch(() => [])).toEqual([]);
     expect(await systemResolver.addresses("m.a.test")).toEqual(["127.0.0.1"]);
   }
+});
+
+test.each([
+  ["fails", () => Promise.reject(new Error("EAI_AGAIN"))],
+  ["hangs", (isBack: Promise<never>) => isBack],
+])("the lasting resolver keeps a host's address while the system's resolver %s", async (_how, fail) => {
+  onTestFinished(() => useNameServers([]));
+  const lookUp = vi.spyOn(systemDns, "lookup");
+  const serve = (address: string): void => void lookUp.mockResolvedValue([{ address, family: 4 }] as never);
+  serve("192.0.2.1");
+  await lastingResolver.addresses("m.a.test");
+  serve("192.0.2.2");
+  expect(await lastingResolver.addresses("m.a.test")).toEqual(["192.0.2.2"]);
+
+  const outage = Promise.withResolvers<never>();
+  outage.promise.catch(() => undefined);
+  lookUp.mockClear().mockImplementation(() => fail(outage.promise));
+  const found = await Promise.all([1, 2, 3].map(() => lastingResolver.addresses("m.a.test")));
+  expect([new Set(found.flat()), lookUp.mock.calls.length]).toEqual([new Set(["192.0.2.2"]), 1]);
+
+  outage.reject(new Error("EAI_AGAIN"));
+  await expect(lastingResolver.addresses("new.a.test")).rejects.toThrow("EAI_AGAIN");
+  serve("192.0.2.3");
+  await expect.poll(() => lastingResolver.addresses("m.a.test")).toEqual(["192.0.2.3"]);
 });
 
 test("a connection resolves its host at the name server, and fails for a host that nobody has", async () => {
