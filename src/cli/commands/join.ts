@@ -31,7 +31,7 @@ import { selectLineFormat } from "#lib/log/log-format.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import { plural } from "#lib/plural.ts";
 import { useNameServers } from "#lib/resolver.ts";
-import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
+import { type ClusterSource, toFirstPeers } from "#node/bootstrap/cluster-source.ts";
 import { registerProxy } from "#node/bootstrap/register-proxy.ts";
 import { type Command, defineCommand, EXIT_FULL, printNote } from "../support/command.ts";
 import { endBySignal, waitForStopSignal } from "../support/stop-signal.ts";
@@ -207,8 +207,7 @@ function openProxySource(
   signal: AbortSignal,
 ): Partial<ClusterSource> {
   if (members.size === 0) return {};
-  const findPeers = (): Promise<readonly string[]> =>
-    Promise.resolve([...members.values()].flat().toSorted());
+  const findPeers = () => Promise.resolve(toFirstPeers({ members, token }));
   if (!hasJoinUrl) return { findPeers, origin: formatId(foundCluster(members, token).id) };
   const { lineage } = readStateFile(config.dataDir);
   const readReport = followReports(createTokenReader(settings, signal), lineage, logger, signal);

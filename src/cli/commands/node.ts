@@ -21,7 +21,7 @@ import { systemResolver, useNameServers } from "#lib/resolver.ts";
 import { VERSION } from "#lib/version.ts";
 import { logClockJumps } from "#lib/wall-clock.ts";
 import { readAssets } from "#net/web/assets.ts";
-import { type BootstrapTools, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { type BootstrapTools, findProxyPeers } from "#node/bootstrap/bootstrap.ts";
 import { type ClusterSource, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
 import type { StopReason } from "#node/member/engine.ts";
 import { createEarlyLogger, NodeLog } from "#node/node-log.ts";
@@ -190,7 +190,7 @@ async function start(config: NodeConfig, log: NodeLog, signal: AbortSignal): Pro
         "empty --data-dir",
     );
   }
-  return startAsProxy(config, { findPeers: () => Promise.resolve(member.peerUrls) }, log, signal);
+  return startAsProxy(config, { findPeers: () => Promise.resolve(member) }, log, signal);
 }
 
 /**
@@ -214,7 +214,7 @@ async function startAsProxy(
   signal: AbortSignal,
 ): Promise<Serving> {
   const source: ClusterSource = {
-    findPeers: () => findProxyPeerUrls(config, createProxyTools(log, signal)),
+    findPeers: () => findProxyPeers(config, createProxyTools(log, signal)),
     lookUpSrv: createSrvLookup(config),
     ...given,
   };

@@ -274,7 +274,7 @@ const GROUPS = {
     proxy: goChoice("run as a v2 proxy instead of a member", ["off", "readonly", "on"], "off"),
     "proxy-failure-wait": goInteger("how long to avoid a failed endpoint, in milliseconds", 5000, "uint"),
     "proxy-refresh-interval": goInteger(
-      "how often to refresh the member list, in milliseconds",
+      "how often to refresh the member list and check health, in milliseconds",
       // etcd's default is 30 s, in which a script can replace every member that the proxy knows.
       5000,
       "uint",

@@ -27,6 +27,7 @@ import type { NameResolver } from "#lib/resolver.ts";
 import { RetryingResolver } from "#net/client/retrying-resolver.ts";
 import { checkAdvertised, checkUnique, getOwnPeerUrls, parseStaticCluster } from "./cluster-checks.ts";
 import type { ClusterClient } from "./cluster-client.ts";
+import { type FirstPeers, toFirstPeers } from "./cluster-source.ts";
 import { joinExisting } from "./join-existing.ts";
 import { findSrvMembers } from "./srv-members.ts";
 
@@ -41,7 +42,7 @@ export type Bootstrap =
       readonly members: readonly Member[];
     }
   /** The token's cluster is full, so the node becomes a proxy (`--discovery-fallback`). */
-  | { readonly type: "proxy"; readonly peerUrls: readonly string[] };
+  | ({ readonly type: "proxy" } & FirstPeers);
 
 export interface BootstrapTools {
   readonly names: NameResolver;
@@ -102,7 +103,7 @@ export function checkJoinsWithoutToken(config: NodeConfig): void {
 }
 
 /** The text that is hashed into every ID: the v3 token or the whole discovery URL. Empty without discovery. */
-function getDiscoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
+export function getDiscoveryToken({ discovery, discoveryV3 }: NodeConfig): string {
   return discoveryV3?.token ?? discovery;
 }
 
@@ -112,14 +113,11 @@ export function getRegistrationMark(config: NodeConfig): RegistrationMark {
   return openRegistrationMark(config.dataDir, token, computeMemberId(config.advertisePeerUrls, token));
 }
 
-/** Finds the peer URLs for a proxy's first start. It throws the same errors as `bootstrap`. */
-export async function findProxyPeerUrls(
-  config: NodeConfig,
-  tools: BootstrapTools,
-): Promise<readonly string[]> {
+/** Finds the peers for a proxy's first start. It throws the same errors as `bootstrap`. */
+export async function findProxyPeers(config: NodeConfig, tools: BootstrapTools): Promise<FirstPeers> {
   const addresses = new RetryingResolver(tools.names, tools.logger, tools.signal);
   if (getDiscoveryToken(config) === "")
-    return listPeerUrls(await resolveInitialCluster(config, "proxy", addresses, tools));
+    return toFirstPeers(await resolveInitialCluster(config, "proxy", addresses, tools));
   const { registerProxy } = await import("./register-proxy.ts");
   const context = { ...tools, mark: getRegistrationMark(config) };
   // `--proxy` is not allowed with a v3 token, so such a proxy has found the token full before, and need not wait.
@@ -128,7 +126,7 @@ export async function findProxyPeerUrls(
       ? await bootstrapWithToken(await loadProtocol(config, "observer"), { name: "", peerUrls: [] }, context)
       : await readFounders(config, tools.signal);
   await registerProxy(config, tools.signal);
-  return listPeerUrls(founders);
+  return toFirstPeers(founders);
 }
 
 /** Reads the members of a full token. @throws the errors of `TokenClient`; EnvironmentError token_behind. */
@@ -187,13 +185,12 @@ async function bootstrapByDiscovery(
         ? buildInitialCluster(error.values, getDiscoveryToken(config))
         : await readFounders(config, signal).catch(() => undefined);
     if (founders === undefined) throw error;
-    const founderUrls = listPeerUrls(founders);
-    const isFounder = founderUrls.some((url) => peerUrls.includes(url));
+    const isFounder = listPeerUrls(founders).some((url) => peerUrls.includes(url));
     if (isFounder && !(error instanceof ClusterFullError)) throw error;
     removeRegistrationMark(config.dataDir);
     logger.warn({ "fallback-proxy": "proxy", error }, MSG.proxyFallback);
     await registerProxy(config, signal);
-    return { type: "proxy", peerUrls: founderUrls };
+    return { type: "proxy", ...toFirstPeers(founders) };
   }
 }
 

@@ -1,16 +1,25 @@
 /** Where a proxy learns of its cluster, apart from its cluster file and the members themselves. */
 
+import type { InitialCluster } from "#discovery-api/client/registration/initial-cluster.ts";
+import { computeClusterId, computeMemberId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { silentLogger } from "#lib/log/logger.ts";
 import { systemResolver } from "#lib/resolver.ts";
 import { findSrvMembers } from "./srv-members.ts";
+
+/** What a token, a list or the SRV records tell a proxy at its first start. */
+export interface FirstPeers {
+  readonly peerUrls: readonly string[];
+  /** The ID of the cluster if these members have founded it. It identifies the cluster even after most have left. */
+  readonly foundersId?: bigint | undefined;
+}
 
 export interface ClusterSource {
   /**
    * Finds the peer URLs for the first start. It is not called if there is a cluster file, because the discovery token
    * may have expired since.
    */
-  readonly findPeers: () => Promise<readonly string[]>;
+  readonly findPeers: () => Promise<FirstPeers>;
   /** Identifies the token that `quorate join` was given. A cluster file with another origin is ignored. */
   readonly origin?: string | undefined;
   /** Returns the peer URLs that the SRV records list now. */
@@ -22,6 +31,14 @@ export interface ClusterSource {
   readonly readReport?:
     | ((isLost: boolean) => { readonly clusterId: bigint; readonly peerUrls: readonly string[] } | undefined)
     | undefined;
+}
+
+export function toFirstPeers({ members, token }: Omit<InitialCluster, "text">): FirstPeers {
+  const urlLists = [...members.values()];
+  return {
+    peerUrls: urlLists.flat().toSorted(),
+    foundersId: computeClusterId(urlLists.map((urls) => computeMemberId(urls, token))),
+  };
 }
 
 /** Returns a function that looks up `--discovery-srv` once and quietly, or undefined without that flag. */

@@ -1,9 +1,9 @@
 /**
- * Decides which cluster a proxy belongs to. An address does not identify a cluster, because a machine that is
- * reinstalled may start a cluster of its own there. So a proxy remembers its cluster's ID. Pure.
+ * Decides which cluster a proxy belongs to, and whether a member is part of it. An address does not identify a cluster,
+ * because a machine that is reinstalled may start a cluster of its own there. So a proxy remembers its cluster's ID. Pure.
  */
 
-import { formatId } from "#etcd-api/proto/member-id.ts";
+import { computeClusterId, formatId } from "#etcd-api/proto/member-id.ts";
 import type { Member } from "#etcd-core/members/member.ts";
 import { isMajority } from "#lib/quorum.ts";
 
@@ -19,14 +19,18 @@ export type PeerAnswer =
   | { readonly url: string; readonly cluster?: undefined; readonly failure: string };
 
 export interface Survey {
-  /** The ID that the proxy remembers. There is none before it has chosen, or in the file of an older proxy. */
-  readonly clusterId: bigint | undefined;
+  /** The ID that the proxy remembers. There is none before it has chosen, or in the file of etcd's proxy. */
+  readonly clusterId?: bigint | undefined;
+  /** How many voters that cluster had when the proxy last saw it. */
+  readonly voters?: number | undefined;
+  /** At the first start, the ID of the cluster if the proxy's token or list names its founders. */
+  readonly foundersId?: bigint | undefined;
+  /** Whether signed reports name the cluster. The proxy then believes them, and draws no conclusions of its own. */
+  readonly isReported?: boolean;
   /** The answers of the peers that the proxy knows. */
   readonly saved: readonly PeerAnswer[];
   /** The answers of the peers that the SRV records list now, if the proxy uses DNS. */
   readonly listed?: readonly PeerAnswer[];
-  /** Whether a signed report has named the cluster. An agent never lets its member found the same cluster again. */
-  readonly isReported?: boolean;
   /** The peer URLs with an IP address in place of the host name, because DNS and a member may use either form. */
   readonly addresses?: ReadonlyMap<string, string>;
 }
@@ -36,61 +40,71 @@ export type Choice =
   | { readonly type: "refuse"; readonly problem: string };
 
 /** Chooses the cluster to forward to, or says why there is none. */
-export function chooseCluster({ clusterId, saved, listed = [], isReported, addresses }: Survey): Choice {
+export function chooseCluster(survey: Survey): Choice {
+  const { clusterId, voters = 0, foundersId, isReported, saved, listed = [], addresses } = survey;
   const toAddress = (url: string): string => addresses?.get(url) ?? url;
-  const savedAddresses = new Set(saved.map(({ url }) => toAddress(url)));
-  // Records without a new peer may just be out of date, so they do not show that anybody has moved the cluster.
-  const hasMoved = listed.some(({ url }) => !savedAddresses.has(toAddress(url)));
-  const seen = describeAnswers([...saved, ...listed], toAddress);
+  const answers = [...saved, ...listed];
+  const decide = (cluster: Cluster | undefined, problem: string): Choice =>
+    cluster === undefined
+      ? { type: "refuse", problem: `${problem}: ${describeAnswers(answers, toAddress)}` }
+      : { type: "follow", cluster };
 
   if (clusterId === undefined) {
-    const cluster = countVotes(saved, toAddress) ?? (hasMoved ? countVotes(listed, toAddress) : undefined);
-    return cluster === undefined
-      ? { type: "refuse", problem: `this proxy cannot tell yet which cluster is its own: ${seen}` }
-      : { type: "follow", cluster };
+    const savedAddresses = new Set(saved.map(({ url }) => toAddress(url)));
+    const newlyListed = listed.filter(({ url }) => !savedAddresses.has(toAddress(url)));
+    return decide(
+      findView(answers, foundersId) ?? findMajority(saved, toAddress) ?? findMajority(newlyListed, toAddress),
+      "this proxy cannot tell yet which cluster is its own",
+    );
   }
-  const cluster =
-    findCommonView([...saved, ...listed], clusterId) ??
-    (hasMoved ? findUnanimous(listed, toAddress) : undefined);
   const own = `this proxy's cluster ${formatId(clusterId)}`;
-  if (cluster === undefined) return { type: "refuse", problem: `no member of ${own} answers: ${seen}` };
-  // A cluster shrinks by one member at a time. One that jumps to a single member may be a wiped founder, and following
-  // it would make the proxy forget the others.
-  const hasJumped = cluster.clusterId === clusterId && cluster.members.length === 1 && !isReported;
-  const ownAddresses = new Set(listPeerUrls(cluster).map(toAddress));
-  return hasJumped && [...savedAddresses].filter((each) => !ownAddresses.has(each)).length > 1
-    ? {
-        type: "refuse",
-        problem: `a member of ${own} runs without the others, and may have lost its data: ${seen}`,
-      }
-    : { type: "follow", cluster };
-}
-
-/**
- * Whether a majority of the peers has confirmed one cluster, so that the proxy need not wait for the others.
- * @param asked The number of peer URLs, including those that have not answered yet.
- */
-export function isConfirmed({ clusterId, saved }: Survey, asked: number): boolean {
-  const ids = listRunning(saved).map(({ cluster }) => cluster.clusterId);
-  return (clusterId === undefined ? ids : [clusterId]).some((id) =>
-    isMajority(ids.filter((each) => each === id).length, asked),
+  const view = findView(answers, clusterId);
+  if (isReported) return decide(view, `no member of ${own} answers`);
+  if (view !== undefined && hasStartedOver(view, voters))
+    return decide(undefined, `a member of ${own} runs without the others, and may have lost its data`);
+  return decide(
+    view ?? findRestored(saved, toAddress) ?? findRestored(listed, toAddress),
+    `no member of ${own} answers`,
   );
 }
 
-/** Returns the reason not to forward to the member that gave this answer, or undefined if it belongs to the cluster. */
+/**
+ * Returns the reason not to open a connection to the member that gave this answer, or undefined if it is part of the
+ * cluster. If the cluster has really changed so much, the next refresh finds that out.
+ */
 export function findMismatch(own: Cluster, answer: PeerAnswer, clientUrl: string): string | undefined {
   if (!isRunning(answer) || answer.cluster.clusterId !== own.clusterId) return describeAnswer(answer);
+  const { members } = answer.cluster;
   // Another program may have taken over a client port that the member has given up.
-  if (!answer.cluster.members.some(({ clientUrls }) => clientUrls.includes(clientUrl)))
+  if (!members.some(({ clientUrls }) => clientUrls.includes(clientUrl)))
     return `${answer.url} does not list the client URL ${clientUrl}`;
-  // The first member of a cluster that has grown gets the same ID again if it is wiped and founds a cluster of one. The
-  // next refresh finds out whether the cluster has really shrunk.
-  const isAlone = answer.cluster.members.length === 1 && own.members.length > 1;
-  return isAlone ? `${answer.url} runs without the other members` : undefined;
+  const voters = listVoters(own);
+  const shared = voters.filter(({ id }) => members.some((member) => member.id === id));
+  return isMajority(shared.length, voters.length)
+    ? undefined
+    : `${answer.url} runs without the other members`;
+}
+
+export function listVoters({ members }: Cluster): readonly Member[] {
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
+export function listPeerUrls({ members }: Cluster): readonly string[] {
+  return members.flatMap(({ peerUrls }) => peerUrls).toSorted();
 }
 
 type RunningPeer = Extract<PeerAnswer, { cluster: Cluster }>;
 type ToAddress = (url: string) => string;
+
+/**
+ * A cluster's ID is a hash of its founders. So if a cluster has grown from one member, and that member is reinstalled,
+ * it founds an empty cluster with the same ID. Following it would make the proxy forget the real members. A real cluster
+ * loses one voter at a time, so it passes through two on its way from three to one.
+ */
+function hasStartedOver(view: Cluster, votersBefore: number): boolean {
+  const voterIds = listVoters(view).map(({ id }) => id);
+  return votersBefore >= 3 && voterIds.length === 1 && computeClusterId(voterIds) === view.clusterId;
+}
 
 /** A founder that is wiped and started with its old flags has the old ID, but nobody has told it a client URL. */
 function isRunning(answer: PeerAnswer): answer is RunningPeer {
@@ -98,53 +112,52 @@ function isRunning(answer: PeerAnswer): answer is RunningPeer {
   return members.some(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);
 }
 
-function listRunning(answers: readonly PeerAnswer[]): readonly RunningPeer[] {
-  return answers.filter(isRunning);
-}
-
-/** Returns the member list that most peers of this cluster report. On a tie, the longer list wins. */
-function findCommonView(answers: readonly PeerAnswer[], clusterId: bigint): Cluster | undefined {
-  const views = listRunning(answers)
+/** Returns the member list that most peers with this ID report. On a tie, the list with more voters wins. */
+function findView(answers: readonly PeerAnswer[], clusterId: bigint | undefined): Cluster | undefined {
+  const views = answers
+    .filter(isRunning)
     .map(({ cluster }) => cluster)
     .filter((cluster) => cluster.clusterId === clusterId);
   const listIds = ({ members }: Cluster): string => members.map(({ id }) => id).join();
   const count = (view: Cluster): number => views.filter((each) => listIds(each) === listIds(view)).length;
-  return views.toSorted((a, b) => count(b) - count(a) || b.members.length - a.members.length)[0];
+  return views.toSorted((a, b) => count(b) - count(a) || listVoters(b).length - listVoters(a).length)[0];
 }
 
-/** Returns the cluster with the most answers, unless there is a tie, or it may be a member that has started alone. */
-function countVotes(answers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
-  const [winner, runnerUp] = [...Map.groupBy(listRunning(answers), ({ cluster }) => cluster.clusterId)]
-    .map(([clusterId, peers]) => ({ clusterId, votes: new Set(peers.map(({ url }) => toAddress(url))) }))
-    .toSorted((a, b) => b.votes.size - a.votes.size);
-  if (winner === undefined || winner.votes.size === runnerUp?.votes.size) return undefined;
-  const cluster = findCommonView(answers, winner.clusterId);
-  if (cluster?.members.length !== 1) return cluster;
-  const own = new Set([...winner.votes, ...listPeerUrls(cluster).map(toAddress)]);
-  return answers.every(({ url }) => own.has(toAddress(url))) ? cluster : undefined;
+/** Returns the one cluster that a majority of these peers belongs to, by their own answers or by its member list. */
+function findMajority(peers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
+  const asked = new Set(peers.map(({ url }) => toAddress(url)));
+  const groups = Map.groupBy(peers.filter(isRunning), ({ cluster }) => cluster.clusterId);
+  const winners = [...groups].filter(([, answers]) => {
+    const urls = answers.flatMap(({ url, cluster }) => [url, ...listPeerUrls(cluster)]);
+    const belonging = new Set(urls.map(toAddress).filter((address) => asked.has(address)));
+    return isMajority(belonging.size, asked.size);
+  });
+  return winners.length === 1 ? findView(peers, winners[0]?.[0]) : undefined;
 }
 
-/** Returns the cluster that every listed peer reports, if its members are exactly these peers. */
-function findUnanimous(listed: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
+/**
+ * Returns the cluster that all these peers report, if its members are exactly these peers. That is what a restore from a
+ * snapshot looks like. A single peer is not enough, because a reinstalled member would look the same.
+ */
+function findRestored(peers: readonly PeerAnswer[], toAddress: ToAddress): Cluster | undefined {
   const toSet = (urls: readonly string[]): string => [...new Set(urls.map(toAddress))].toSorted().join();
-  const expected = toSet(listed.map(({ url }) => url));
-  const running = listRunning(listed);
+  const expected = toSet(peers.map(({ url }) => url));
+  const running = peers.filter(isRunning);
   const first = running[0]?.cluster;
+  if (first === undefined || listVoters(first).length < 2) return undefined;
   const isUnanimous =
     toSet(running.map(({ url }) => url)) === expected &&
     running.every(
-      ({ cluster }) => cluster.clusterId === first?.clusterId && toSet(listPeerUrls(cluster)) === expected,
+      ({ cluster }) => cluster.clusterId === first.clusterId && toSet(listPeerUrls(cluster)) === expected,
     );
   return isUnanimous ? first : undefined;
 }
 
-export function listPeerUrls({ members }: Cluster): readonly string[] {
-  return members.flatMap(({ peerUrls }) => peerUrls).toSorted();
-}
-
 /** Describes each peer once. If it was asked by name and by address, an answer says more than a failure. */
 function describeAnswers(answers: readonly PeerAnswer[], toAddress: ToAddress): string {
-  const peers = new Map([...answers, ...listRunning(answers)].map((each) => [toAddress(each.url), each]));
+  const peers = new Map(
+    [...answers, ...answers.filter(isRunning)].map((each) => [toAddress(each.url), each]),
+  );
   return [...peers.values()].map(describeAnswer).join(", ");
 }
 

@@ -20,6 +20,10 @@ export interface KnownCluster {
   /** Absent until the proxy has chosen a cluster. */
   readonly clusterId?: bigint | undefined;
   readonly peerUrls: readonly string[];
+  /** How many voters the cluster had at the last refresh. */
+  readonly voters?: number | undefined;
+  /** See `Survey`. It is not saved, because the file is only written once the proxy has chosen. */
+  readonly foundersId?: bigint | undefined;
   /** See `ClusterSource`. */
   readonly origin?: string | undefined;
 }
@@ -27,6 +31,7 @@ export interface KnownCluster {
 const CONTENT = v.object({
   PeerURLs: v.pipe(v.array(v.string()), v.nonEmpty()),
   ClusterID: v.optional(v.pipe(v.string(), v.regex(/^[\da-f]{1,16}$/), v.transform(toNumericId))),
+  Voters: v.optional(v.number()),
   Origin: v.optional(v.string()),
 });
 
@@ -64,7 +69,8 @@ export class ClusterFile {
       this.#saved = text;
       const { success, output } = v.safeParse(CONTENT, JSON.parse(text));
       if (!success) throw new Error("it lists no peer URLs, or has an invalid cluster ID");
-      return { clusterId: output.ClusterID, peerUrls: output.PeerURLs, origin: output.Origin };
+      const { ClusterID: clusterId, PeerURLs: peerUrls, Voters: voters, Origin: origin } = output;
+      return { clusterId, peerUrls, voters: voters ?? peerUrls.length, origin };
     } catch (error) {
       if (getErrorCode(error) === "ENOENT") return undefined;
       throw environmentError(
@@ -75,9 +81,9 @@ export class ClusterFile {
   }
 
   /** Replaces the file atomically. @throws EnvironmentError */
-  async write({ clusterId, peerUrls, origin }: KnownCluster): Promise<void> {
+  async write({ clusterId, peerUrls, voters, origin }: KnownCluster): Promise<void> {
     const ClusterID = clusterId === undefined ? undefined : formatId(clusterId);
-    const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Origin: origin });
+    const text = JSON.stringify({ PeerURLs: peerUrls, ClusterID, Voters: voters, Origin: origin });
     if (text === this.#saved) return;
     const draft = `${this.path}.bak`;
     try {

@@ -23,6 +23,8 @@ export class Endpoint {
   mismatch: string | undefined;
   /** Why the last request failed, until the failure wait ends or a connection succeeds. */
   failure: string | undefined;
+  /** Why the member fails its health check, for as long as another one does better. */
+  illness: string | undefined;
   isAvailable = true;
   readonly #options: EndpointsOptions;
   #timer: NodeJS.Timeout | undefined;
@@ -59,16 +61,20 @@ export class Endpoint {
     this.retest();
   }
 
-  /** Whether it is known to work. */
-  get isConfirmed(): boolean {
+  /** Whether a new connection is expected to succeed. */
+  get isReachable(): boolean {
     return this.failure === undefined && this.mismatch === undefined;
+  }
+
+  /** Why it is not known to work. */
+  get problem(): string | undefined {
+    return this.illness ?? this.mismatch ?? this.failure;
   }
 }
 
 export class Endpoints {
+  /** The first one is in use. It stays first while it works, so that a client reads from the member that it has written to. */
   all: readonly Endpoint[] = [];
-  /** The order before `prefer` changed it. */
-  #shuffled: readonly Endpoint[] = [];
   readonly #options: EndpointsOptions;
 
   constructor(options: EndpointsOptions) {
@@ -76,23 +82,33 @@ export class Endpoints {
   }
 
   confirmed(): readonly Endpoint[] {
-    return this.all.filter(({ isConfirmed }) => isConfirmed);
-  }
-
-  /** The endpoints in the order to try. The doubtful ones come last, because their members may be back by now. */
-  available(): readonly Endpoint[] {
-    const doubtful = this.all.filter(({ isAvailable, isConfirmed }) => isAvailable && !isConfirmed);
-    return [...this.confirmed(), ...doubtful];
-  }
-
-  /** Moves an endpoint to the front, until the next update. */
-  prefer(endpoint: Endpoint): void {
-    if (this.all.includes(endpoint)) this.all = [endpoint, ...this.all.filter((each) => each !== endpoint)];
+    return this.all.filter(({ problem }) => problem === undefined);
   }
 
   /**
-   * Replaces the list, and keeps the state of the URLs that stay. Each proxy shuffles a new list, which spreads the load.
-   * It keeps that order, so that a client reads from the member that it has just written to.
+   * The endpoints in the order to try. The doubtful ones come last, because their members may be back by now. An
+   * unhealthy member would accept the connection, so it is only tried if no other is left.
+   */
+  available(): readonly Endpoint[] {
+    const confirmed = this.confirmed();
+    const doubtful = this.all.filter(
+      ({ isAvailable, problem, illness }) =>
+        isAvailable && problem !== undefined && (illness === undefined || confirmed.length === 0),
+    );
+    return [...confirmed, ...doubtful];
+  }
+
+  /** Moves an endpoint to the front, and logs why the proxy leaves the one that was there. */
+  prefer(endpoint: Endpoint): void {
+    const [first] = this.all;
+    if (first === undefined || first === endpoint || !this.all.includes(endpoint)) return;
+    this.#logLeaving(first, first.problem ?? `${endpoint.url.text} has accepted a connection sooner`);
+    this.all = [endpoint, ...this.all.filter((each) => each !== endpoint && each !== first), first];
+  }
+
+  /**
+   * Replaces the list, and keeps the state of the URLs that stay. The one in use stays first. The others are shuffled,
+   * which spreads the load of many proxies.
    */
   update(members: readonly Pick<Member, "peerUrls" | "clientUrls">[]): void {
     const { logger, random = Math.random } = this.#options;
@@ -112,9 +128,18 @@ export class Endpoints {
       }
     }
     const isSame = found.size === this.all.length && this.all.every(({ url }) => found.has(url.text));
-    if (!isSame) this.#shuffled = shuffle([...found.values()], random);
-    this.all = this.#shuffled;
+    const [first] = this.all;
+    if (!isSame) {
+      const others = [...found.values()].filter((each) => each !== first);
+      const stays = first !== undefined && found.has(first.url.text);
+      if (first !== undefined && !stays) this.#logLeaving(first, "it is no longer a member of the cluster");
+      this.all = [...(stays ? [first] : []), ...shuffle(others, random)];
+    }
     if (this.confirmed().length === 0) for (const endpoint of this.all) endpoint.retest();
+  }
+
+  #logLeaving({ url }: Endpoint, reason: string): void {
+    this.#options.logger.info({ endpoint: url.text, reason }, "proxy left a member");
   }
 }
 

@@ -11,10 +11,11 @@ import { logBug } from "#lib/log/log-bug.ts";
 import { MSG } from "#lib/log/log-messages.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import { adviseOnRefusal, CHECK_MEMBERS, type ClusterSource } from "../bootstrap/cluster-source.ts";
-import { type Cluster, findMismatch, listPeerUrls, type PeerAnswer } from "./choose-cluster.ts";
+import { type Cluster, findMismatch, listPeerUrls, listVoters, type PeerAnswer } from "./choose-cluster.ts";
 import { isOwnUrl, lacksClientUrl } from "./client-urls.ts";
 import type { ClusterFile, KnownCluster } from "./cluster-file.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
+import type { HealthChecks } from "./health.ts";
 import type { Peers } from "./peers.ts";
 
 /** A proxy that cannot forward refreshes this often, however long its interval is. */
@@ -27,6 +28,7 @@ export interface OwnClusterOptions {
   readonly file: ClusterFile;
   readonly peers: Peers;
   readonly endpoints: Endpoints;
+  readonly health: Pick<HealthChecks, "run">;
   /** Closes the established connections to one client URL, or to all. */
   readonly disconnect: (reason: string, url?: DialTarget) => void;
   readonly listeners: NodeConfig["listenClientUrls"];
@@ -44,8 +46,6 @@ export class OwnCluster {
   #refusal: string | undefined;
   /** The last answer of each peer URL. */
   readonly #answers = new Map<string, PeerAnswer>();
-  /** When any peer last answered. */
-  #answeredAtMs = 0;
   /** The last text of each kind of log line, so that a refresh does not repeat it. */
   readonly #logged = new Map<string, string>();
   #timer: NodeJS.Timeout | undefined;
@@ -55,7 +55,7 @@ export class OwnCluster {
     this.#options = options;
     this.#known = options.known;
     this.endpoints = options.endpoints;
-    options.peers.onAnswer = (answer, askedAtMs) => this.#recordAnswer(answer, askedAtMs);
+    options.peers.onAnswer = (answer) => this.#recordAnswer(answer);
   }
 
   /** Resolves after the first refresh, even if it found no cluster. */
@@ -88,7 +88,7 @@ export class OwnCluster {
   explain(): Problem {
     const { source, file } = this.#options;
     if (this.#refusal !== undefined) return { problem: this.#refusal, advice: adviseOnRefusal(source, file) };
-    const reasons = this.endpoints.all.flatMap(({ failure, mismatch }) => mismatch ?? failure ?? []);
+    const reasons = this.endpoints.all.flatMap(({ problem }) => problem ?? []);
     const cluster = `this proxy's cluster ${formatId(this.#known.clusterId ?? 0n)}`;
     return this.endpoints.all.length === 0
       ? { problem: `${cluster} has no client URL to forward to`, advice: "check --advertise-client-urls" }
@@ -106,13 +106,15 @@ export class OwnCluster {
   }
 
   async #refresh(): Promise<void> {
-    const { source, peers } = this.#options;
+    const { source, peers, health, logger } = this.#options;
     this.#followReport();
     const choice = await peers.survey(this.#known, source);
     if (this.#isClosed) return;
     this.#refusal = choice.type === "refuse" ? choice.problem : undefined;
     if (choice.type === "follow") await this.#follow(choice.cluster);
     this.#logState();
+    // A member that hangs must not delay the start or the next refresh.
+    health.run().catch((error: unknown) => logBug(logger, "check the members' health", error));
   }
 
   /** A report's cluster wins even if the old one still answers, because a recovery has replaced that one. */
@@ -138,17 +140,17 @@ export class OwnCluster {
 
   async #follow(cluster: Cluster): Promise<void> {
     const { file, listeners, disconnect, logger } = this.#options;
-    const { clusterId, members } = cluster;
+    const { clusterId } = cluster;
     const peerUrls = listPeerUrls(cluster);
     this.#switchTo(clusterId);
     if (this.#isNews("peers", peerUrls.join()) && peerUrls.join() !== this.#known.peerUrls.join())
       logger.info({ from: this.#known.peerUrls, to: peerUrls }, "proxy updated peer URLs");
-    this.#known = { ...this.#known, clusterId, peerUrls };
+    // A learner rejects almost every request.
+    const voters = listVoters(cluster);
+    this.#known = { ...this.#known, clusterId, peerUrls, voters: voters.length };
     this.#cluster = cluster;
     this.#refusal = undefined;
     const before = this.endpoints.all;
-    // A learner rejects almost every request.
-    const voters = members.filter(({ isLearner }) => !isLearner);
     this.endpoints.update(
       voters.map((each) => ({
         ...each,
@@ -166,27 +168,18 @@ export class OwnCluster {
     });
   }
 
-  #recordAnswer(answer: PeerAnswer, askedAtMs: number): void {
+  /** An answer only decides about new connections. An established one still leads to the member that was verified. */
+  #recordAnswer(answer: PeerAnswer): void {
     if (this.#isClosed) return;
-    const { disconnect, logger } = this.#options;
     const before = this.#answers.get(answer.url);
     const isMember = this.#cluster === undefined || this.#known.peerUrls.includes(answer.url);
     this.#answers.set(answer.url, answer);
     this.#reviewEndpoints();
-    if (answer.cluster !== undefined) {
-      this.#answeredAtMs = performance.now();
-      return;
-    }
-    if (isMember && (before === undefined || before.cluster !== undefined))
-      logger.warn(
+    if (answer.cluster === undefined && isMember && (before === undefined || before.cluster !== undefined))
+      this.#options.logger.warn(
         { address: `${answer.url}/members`, error: answer.failure },
         "failed to get cluster response",
       );
-    // The clients of a silent member would wait forever, so send them to another one. If all peer ports have closed at
-    // once, nobody has answered in the meantime, and the established connections are the only ones that work.
-    if (this.#answeredAtMs < askedAtMs || this.endpoints.confirmed().length === 0) return;
-    for (const { url, peerUrls, mismatch } of this.endpoints.all)
-      if (mismatch !== undefined && peerUrls.includes(answer.url)) disconnect(mismatch, url);
   }
 
   #reviewEndpoints(): void {

@@ -4,19 +4,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { toProblem } from "#lib/errors.ts";
 import { parseUrl } from "#lib/flags/go-url.ts";
 import { joinHostPort } from "#lib/host-port.ts";
-import { resolveWithNameServers, resolveWithSystem } from "#lib/resolver.ts";
+import { isMajority } from "#lib/quorum.ts";
+import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
 import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import { getMembers } from "../peer/cluster-http.ts";
-import { type Choice, chooseCluster, isConfirmed, listPeerUrls, type PeerAnswer } from "./choose-cluster.ts";
+import { type Choice, chooseCluster, listPeerUrls, type PeerAnswer, type Survey } from "./choose-cluster.ts";
 import type { KnownCluster } from "./cluster-file.ts";
 
 /** A name server that does not answer must not keep the proxy from asking its saved peers again. */
 const LOOKUP_MS = 3000;
 
 export class Peers {
-  /** Called with every answer, including those that arrive after a survey has ended, and the time of its request. */
-  onAnswer: (answer: PeerAnswer, askedAtMs: number) => void = () => undefined;
+  /** Called with every answer, including those that arrive after a survey has ended. */
+  onAnswer: (answer: PeerAnswer) => void = () => undefined;
   readonly #options: MemberRequestOptions;
   /** For each URL, the request in flight, and the one that starts after it. */
   readonly #running = new Map<string, Promise<PeerAnswer>>();
@@ -52,15 +53,14 @@ export class Peers {
     known: KnownCluster,
     { lookUpSrv, readReport }: Omit<ClusterSource, "findPeers">,
   ): Promise<Choice> {
-    const { clusterId } = known;
-    const isReported = readReport !== undefined;
-    const saved = await this.#askUntilConfirmed(known);
-    const choice = chooseCluster({ clusterId, isReported, saved });
-    if (choice.type === "follow" && clusterId !== undefined) return choice;
+    const facts = { ...known, isReported: readReport !== undefined };
+    const saved = await this.#askUntilConfirmed(facts);
+    const choice = chooseCluster({ ...facts, saved });
+    if (choice.type === "follow" && known.clusterId === choice.cluster.clusterId) return choice;
 
     const addresses = new Map<string, string>();
     await addAddresses(addresses, saved);
-    const resolved = chooseCluster({ clusterId, isReported, saved, addresses });
+    const resolved = chooseCluster({ ...facts, saved, addresses });
     if (resolved.type === "follow" || lookUpSrv === undefined) return resolved;
 
     let urls: readonly string[];
@@ -73,24 +73,28 @@ export class Peers {
       urls.map(async (url) => saved.find((each) => each.url === url) ?? this.ask(url)),
     );
     await addAddresses(addresses, listed);
-    return chooseCluster({ clusterId, isReported, saved, listed, addresses });
+    return chooseCluster({ ...facts, saved, listed, addresses });
   }
 
   /** Stops waiting as soon as a majority agrees, so that a silent member does not delay the proxy. */
-  async #askUntilConfirmed({ clusterId, peerUrls }: KnownCluster): Promise<readonly PeerAnswer[]> {
-    const urls = [...new Set(peerUrls)];
+  async #askUntilConfirmed(facts: KnownCluster & Pick<Survey, "isReported">): Promise<readonly PeerAnswer[]> {
+    const urls = [...new Set(facts.peerUrls)];
     const saved: PeerAnswer[] = [];
+    const listAnswers = (): readonly PeerAnswer[] =>
+      urls.map((url) => saved.find((each) => each.url === url) ?? { url, failure: "no answer yet" });
     const confirmed = Promise.withResolvers<void>();
     const all = urls.map(async (url) => {
       saved.push(await this.ask(url));
-      if (isConfirmed({ clusterId, saved }, urls.length)) confirmed.resolve();
+      const choice = chooseCluster({ ...facts, saved: listAnswers() });
+      if (choice.type === "refuse") return;
+      const agreeing = saved.filter(({ cluster }) => cluster?.clusterId === choice.cluster.clusterId);
+      if (isMajority(agreeing.length, urls.length)) confirmed.resolve();
     });
     await Promise.race([Promise.all(all), confirmed.promise]);
-    return urls.map((url) => saved.find((each) => each.url === url) ?? { url, failure: "no answer yet" });
+    return listAnswers();
   }
 
   async #request(url: string): Promise<PeerAnswer> {
-    const askedAtMs = performance.now();
     let answer: PeerAnswer;
     try {
       answer = { url, cluster: await getMembers(url, this.#options) };
@@ -100,7 +104,7 @@ export class Peers {
         failure: error instanceof PeerUnreachableError ? error.reason : toProblem(error).problem,
       };
     }
-    this.onAnswer(answer, askedAtMs);
+    this.onAnswer(answer);
     return answer;
   }
 }
@@ -114,12 +118,9 @@ async function addAddresses(addresses: Map<string, string>, answers: readonly Pe
   await Promise.all(lookups);
 }
 
-/** It avoids the cache of `systemResolver`, which keeps the address of a name that has been deleted. */
 async function resolveUrl(url: string): Promise<string> {
   const { scheme, host, port } = parseUrl(url);
-  const served = await resolveWithNameServers(host);
-  const found = served.length > 0 ? served : await resolveWithSystem(host);
-  const [address = host] = found.toSorted();
+  const [address = host] = (await lastingResolver.addresses(host)).toSorted();
   return `${scheme}://${joinHostPort(address, port)}`;
 }
 

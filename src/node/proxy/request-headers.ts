@@ -19,7 +19,7 @@ const HOP_BY_HOP = new Set([
   "upgrade",
 ]);
 
-/** The proxy buffers the whole body, so it sets the length itself and needs no 100 Continue. */
+/** The proxy has begun to read the body, so it sets the length itself and needs no 100 Continue. */
 const BODY_HEADERS = new Set(["content-length", "expect"]);
 
 export interface ForwardedRequest {
@@ -29,7 +29,7 @@ export interface ForwardedRequest {
   /** The Host header for a request that has none. */
   readonly endpointHost: string;
   /** Undefined for a request without a body. */
-  readonly bodyBytes: number | undefined;
+  readonly bodyBytes: number | "unknown" | undefined;
 }
 
 /** Returns alternating names and values, with Host first and the client added to X-Forwarded-For. */
@@ -51,7 +51,8 @@ export function filterRequestHeaders({
   }
   if (clientAddress !== undefined) forwardedFor.push(clientAddress);
   if (forwardedFor.length > 0) passed.push("X-Forwarded-For", forwardedFor.join(", "));
-  if (bodyBytes !== undefined) passed.push("Content-Length", String(bodyBytes));
+  if (bodyBytes === "unknown") passed.push("Transfer-Encoding", "chunked");
+  else if (bodyBytes !== undefined) passed.push("Content-Length", String(bodyBytes));
   return ["Host", host ?? endpointHost, ...passed];
 }
 

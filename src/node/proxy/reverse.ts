@@ -1,17 +1,19 @@
 /**
  * Forwards an HTTP/1.1 request to the first member that responds. Source: etcd `server/proxy/httpproxy/reverse.go`.
  *
- * Like etcd, we retry on the next member when a connection breaks, so a write may be applied twice.
+ * When a connection breaks, etcd sends the request to the next member, so a write may be applied twice. We only repeat
+ * reads.
  */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Logger } from "pino";
 import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { formatProblem, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
+import { Http1Meter } from "#lib/limits/http1-meter.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#net/client/dial-target.ts";
-import { finishRequest, type RequestOptions } from "#net/client/http-request.ts";
+import { finishRequest, type RequestOptions, waitForResponse } from "#net/client/http-request.ts";
 import { forgetHead } from "#net/server/held-request.ts";
 import { parseTarget } from "../api/http/go-path.ts";
 import { type ApiResponse, jsonResponse, messageError } from "../api/http/response.ts";
@@ -19,15 +21,25 @@ import { sendResponse } from "../api/http/send.ts";
 import type { Endpoint } from "./endpoints.ts";
 import type { ProxyMetrics } from "./metrics.ts";
 import { filterRequestHeaders, filterResponseHeaders } from "./request-headers.ts";
-import { type Connection, DisconnectedError, type ProxiedCluster, type Upstream } from "./upstream.ts";
+import type { Connection, ProxiedCluster, Upstream } from "./upstream.ts";
 
 /**
- * The size limit for a request body. It is well above etcd's default of 1.5 MiB (`--max-request-bytes`), which is a
- * third more through the JSON gateway.
+ * A body up to this size is read before a member is chosen, so that it goes out in one write. The rest of a longer one is
+ * streamed, so that it takes no memory while a member hangs. Only the member limits its size.
  */
-export const BODY_BYTES_MAX = 32 * 1024 * 1024;
+const BUFFERED_BYTES_MAX = 64 * 1024;
 
 const STALE_CODES = new Set(["ECONNRESET", "EPIPE"]);
+const REPEATABLE_METHODS = new Set(["GET", "HEAD"]);
+
+interface RequestBody {
+  readonly start: Buffer;
+  /** If not, the rest is still in the client's request. */
+  readonly isComplete: boolean;
+}
+
+/** A connection has broken after a write was sent. The member may have applied the write, or may still do so. */
+class UnknownOutcomeError extends Error {}
 
 export interface ReverseOptions {
   readonly cluster: ProxiedCluster;
@@ -53,41 +65,43 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
   /**
    * Tries each endpoint in turn. Returns the first response, whatever its status, or undefined if all members fail or
    * the client disconnects.
-   * @throws DisconnectedError for a request that may change something. Its member may wake up and carry it out, so
-   * sending it to another one could repeat it at any later time.
+   * @throws UnknownOutcomeError
    */
   const sendToAny = async (
     available: readonly Endpoint[],
     incoming: IncomingMessage,
-    body: Buffer,
+    body: RequestBody,
     signal: AbortSignal,
   ): Promise<IncomingMessage | undefined> => {
     const { method = "" } = incoming;
-    let candidates = available;
+    const candidates = new Set(available);
     const onFailure = (endpoint: Endpoint, error: unknown): void => {
-      candidates = candidates.filter((each) => each !== endpoint);
+      candidates.delete(endpoint);
       metrics.countDropped(method, "failed_sending_request");
       info({ url: endpoint.url.text, error }, "failed to direct request");
     };
     for (let mayReuse = true; !signal.aborted; mayReuse = false) {
-      const [first] = candidates;
+      const findIdle = () => (mayReuse ? upstream.findIdle(cluster.endpoints) : undefined);
       const connection: (Pick<Connection, "endpoint"> & Partial<Connection>) | undefined =
-        mayReuse && first?.isConfirmed === true && upstream.hasIdle(first.url)
-          ? { endpoint: first }
-          : await upstream.connect({ cluster, candidates, protocol: "http/1.1", onFailure });
+        findIdle() ??
+        (await upstream.connect({ cluster, candidates, protocol: "http/1.1", onFailure })) ??
+        findIdle();
       if (connection === undefined) break;
       const { endpoint, socket } = connection;
       const outbound = buildOutbound(incoming, formatHostHeader(endpoint.url), body, signal);
       const request = upstream.startRequest({ ...outbound, target: endpoint.url, socket });
       try {
-        return await finishRequest(request, body.length === 0 ? undefined : body);
+        return await sendBody(request, body, incoming);
       } catch (error) {
         if (signal.aborted) break;
-        if (error instanceof DisconnectedError && method !== "GET" && method !== "HEAD") throw error;
+        upstream.closeIdle(endpoint.url);
         // A member that has just closed an idle connection may still be healthy.
-        if (request.reusedSocket && STALE_CODES.has(getErrorCode(error))) continue;
-        endpoint.fail(error);
-        onFailure(endpoint, error);
+        if (!request.reusedSocket || !STALE_CODES.has(getErrorCode(error))) {
+          endpoint.fail(error);
+          onFailure(endpoint, error);
+        }
+        if (!REPEATABLE_METHODS.has(method) || !body.isComplete)
+          throw new UnknownOutcomeError(`no response from ${endpoint.url.text}: ${getErrorMessage(error)}`);
       }
     }
     return undefined;
@@ -107,11 +121,13 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     const available = cluster.endpoints.available();
     const remote = formatRemoteAddress(incoming.socket);
     const signal = createDisconnectSignal(outgoing);
+    // Discard what no member has read, so that the client can finish its request and read the response.
+    if (!body.isComplete) outgoing.once("finish", discardBody);
     let response: IncomingMessage | undefined;
     try {
       response = await sendToAny(available, incoming, body, signal);
     } catch (error) {
-      if (!(error instanceof DisconnectedError)) throw error;
+      if (!(error instanceof UnknownOutcomeError)) throw error;
       metrics.countDropped(method, "failed_getting_response");
       sendResponse(outgoing, proxyError(502, `${error.message}; the request may still take effect`), extra);
       return;
@@ -151,45 +167,62 @@ function createDisconnectSignal(outgoing: ServerResponse): AbortSignal {
   return disconnect.signal;
 }
 
+function discardBody(this: ServerResponse): void {
+  this.req.unpipe().resume();
+}
+
 function proxyError(status: number, message: string): ApiResponse {
   return messageError(status, `httpproxy: ${message}`);
 }
 
-/**
- * Reads the whole body, because it may have to be sent again to another member. The memory budget limits the total
- * size of all bodies.
- * @returns The body, or an error response if it is too long or cannot be read.
- */
-async function readRequestBody(incoming: IncomingMessage): Promise<Buffer | ApiResponse> {
+/** Returns the beginning of the body, or an error response if it cannot be read. */
+async function readRequestBody(incoming: IncomingMessage): Promise<RequestBody | ApiResponse> {
   const body = new BodyBuffer();
   try {
-    // Do not destroy the request if its body is too long, because the client must still get a response.
     for await (const chunk of incoming.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
       body.push(chunk);
-      if (body.length > BODY_BYTES_MAX)
-        return proxyError(413, `the request body is longer than ${BODY_BYTES_MAX} bytes`);
+      if (body.length > BUFFERED_BYTES_MAX) return { start: body.take(), isComplete: false };
     }
-    return body.take();
+    return { start: body.take(), isComplete: true };
   } catch (error) {
     return proxyError(500, `failed to read request body: ${getErrorMessage(error)}`);
   }
 }
 
+/** Resolves when the response's headers arrive. */
+function sendBody(
+  request: ClientRequest,
+  body: RequestBody,
+  rest: IncomingMessage,
+): Promise<IncomingMessage> {
+  if (body.isComplete) return finishRequest(request, body.start.length === 0 ? undefined : body.start);
+  request.write(body.start);
+  rest.pipe(request);
+  // A member may respond before it has read the whole body. The connection is of no use after that.
+  request.once("response", (response) =>
+    response.once("end", () => {
+      if (!request.writableEnded) request.destroy();
+    }),
+  );
+  return waitForResponse(request);
+}
+
 function buildOutbound(
   incoming: IncomingMessage,
   endpointHost: string,
-  body: Buffer,
+  body: RequestBody,
   signal: AbortSignal,
 ): Outbound {
   const { method = "", url = "", rawHeaders, headers } = incoming;
   const target = parseTarget(url);
   const isAbsolute = target?.host !== undefined;
   const hasBody = headers["content-length"] !== undefined || headers["transfer-encoding"] !== undefined;
+  const bodyBytes = body.isComplete ? body.start.length : Number(headers["content-length"]) || "unknown";
   const passed = filterRequestHeaders({
     rawHeaders: isAbsolute ? ["Host", target.host ?? "", ...rawHeaders] : rawHeaders,
     clientAddress: incoming.socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/i, ""),
     endpointHost,
-    bodyBytes: hasBody ? body.length : undefined,
+    bodyBytes: hasBody ? bodyBytes : undefined,
   });
   return {
     method,
@@ -224,6 +257,9 @@ async function relayResponse(
     return;
   }
   outgoing.flushHeaders();
+  const meter = Http1Meter.find(outgoing.req.socket);
+  const { socket } = response;
+  if (meter !== undefined) meter.heldBytes = () => response.readableLength + socket.readableLength;
   await new Promise<void>((resolve) => {
     response.once("close", resolve);
     // A truncated response must not look complete, so the client's connection is also destroyed.

@@ -5,12 +5,13 @@
 import type { ClientRequest } from "node:http";
 import type { Socket } from "node:net";
 import { assert } from "#lib/assert.ts";
+import { lastingResolver } from "#lib/resolver.ts";
 import { dial } from "#net/client/dial.ts";
 import type { DialTarget } from "#net/client/dial-target.ts";
 import { ConnectionPool, type RequestOptions, startRequest } from "#net/client/http-request.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
 import { enforceDeadlines } from "#net/server/deadlines.ts";
-import type { Endpoint } from "./endpoints.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
 import type { OwnCluster } from "./own-cluster.ts";
 
 /** The limit on idle connections to each member. */
@@ -40,14 +41,11 @@ export interface Connection {
 
 export interface ConnectOptions {
   readonly cluster: ProxiedCluster;
-  readonly candidates: readonly Endpoint[];
+  readonly candidates: Iterable<Endpoint>;
   readonly protocol: "h2" | "http/1.1";
   /** Called for each endpoint that fails before another one has succeeded. */
   readonly onFailure: (endpoint: Endpoint, error: unknown) => void;
 }
-
-/** The proxy itself has closed the connection, so the member may still carry out the request later. */
-export class DisconnectedError extends Error {}
 
 export class Upstream {
   readonly #pool = new ConnectionPool(IDLE_CONNECTIONS_MAX, IDLE_MS);
@@ -66,6 +64,7 @@ export class Upstream {
   connect({ cluster, candidates, protocol, onFailure }: ConnectOptions): Promise<Connection | undefined> {
     const { promise, resolve } = Promise.withResolvers<Connection | undefined>();
     const waiting = [...candidates];
+    const [inUse] = cluster.endpoints.all;
     let running = 0;
     let isDone = false;
     let timer: NodeJS.Timeout | undefined;
@@ -84,8 +83,9 @@ export class Upstream {
         if (isDone) return void socket.destroy();
         isDone = true;
         clearTimeout(timer);
-        // Otherwise every request would wait for the slower member again.
-        if (endpoint !== candidates[0]) cluster.endpoints.prefer(endpoint);
+        // Otherwise every request would wait for the slower member again. If the proxy has changed members in the
+        // meantime, this attempt is out of date, and must not bring it back.
+        if (inUse === cluster.endpoints.all[0]) cluster.endpoints.prefer(endpoint);
         resolve({ endpoint, socket });
       } catch (error) {
         running--;
@@ -99,15 +99,33 @@ export class Upstream {
     return promise;
   }
 
-  /** Whether `startRequest` can do without a new connection, if it is called at once. */
-  hasIdle(target: DialTarget): boolean {
-    return this.#pool.hasIdle(target);
+  /**
+   * Returns an endpoint for which `startRequest` needs no new connection, if it is called at once. An idle connection
+   * was verified when it was opened, so it is good even if its member cannot be verified now.
+   */
+  findIdle(endpoints: Endpoints): Pick<Connection, "endpoint"> | undefined {
+    for (const endpoint of endpoints.all) {
+      if (this.#pool.hasIdle(endpoint.url)) {
+        endpoints.prefer(endpoint);
+        return { endpoint };
+      }
+      if (endpoint.problem === undefined) break;
+    }
+    return undefined;
+  }
+
+  /** Call it when a connection has broken, because the idle ones to that member have probably broken too. */
+  closeIdle({ text }: DialTarget): void {
+    for (const socket of this.#pool.freeSockets[text] ?? []) socket.destroy();
   }
 
   /** @param options Without a `socket` from `connect`, the request uses an idle connection. */
   startRequest(options: Omit<RequestOptions, "pool">): ClientRequest {
     const { socket, target } = options;
-    assert(socket !== undefined || this.hasIdle(target), () => `no verified connection to ${target.text}`);
+    assert(
+      socket !== undefined || this.#pool.hasIdle(target),
+      () => `no verified connection to ${target.text}`,
+    );
     const request = startRequest({ ...options, pool: this.#pool, headerBytesMax: HEADER_BYTES_MAX });
     // Another request has freed a connection in the meantime, and the pool has taken that one.
     if (request.reusedSocket) socket?.destroy();
@@ -117,7 +135,7 @@ export class Upstream {
   /** Closes the connections to one client URL, or to all. */
   disconnect(reason: string, target?: DialTarget): void {
     for (const [socket, url] of this.#sockets)
-      if (target === undefined || url === target.text) socket.destroy(new DisconnectedError(reason));
+      if (target === undefined || url === target.text) socket.destroy(new Error(reason));
   }
 
   close(): void {
@@ -128,6 +146,7 @@ export class Upstream {
     const { tls, dialTimeoutMs, writeTimeoutMs: writeMs, readTimeoutMs: readMs } = this.#options;
     const socket = await dial(endpoint.url, {
       tls: () => ({ ...tls.options(), ALPNProtocols: [protocol] }),
+      resolver: lastingResolver,
       dialTimeoutMs,
       handshakeTimeoutMs: HANDSHAKE_MS,
     });

@@ -29,7 +29,7 @@ const PROGRAMS = [
     flags: Object.keys(NODE_FLAGS).filter((flag) => BOOTSTRAP_FLAG.test(flag)),
     files: [
       "test/unit/node/bootstrap/flags.slow.test.ts",
-      "test/unit/node/proxy/start.slow.test.ts",
+      "test/unit/node/proxy/start.test.ts",
       "test/e2e/discovery/v3.test.ts",
       "test/e2e/node/members.test.ts",
       "test/e2e/node/name-server.test.ts",

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { formatId } from "#etcd-api/proto/member-id.ts";
 import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import type { ClientTls } from "#net/pki/tls.ts";
-import { adviseOnRefusal, createSrvLookup } from "#node/bootstrap/cluster-source.ts";
+import { getDiscoveryToken } from "#node/bootstrap/bootstrap.ts";
+import { adviseOnRefusal, createSrvLookup, toFirstPeers } from "#node/bootstrap/cluster-source.ts";
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
 import { Peers } from "#node/proxy/peers.ts";
 import type { FoundingPeers } from "../diagnose-cluster.ts";
@@ -39,7 +40,7 @@ export async function tryProxy(
   });
   let known: KnownCluster;
   try {
-    known = file.read() ?? { peerUrls: found.isIncomplete ? [] : found.peers.map(({ url }) => url) };
+    known = file.read() ?? (found.isIncomplete ? { peerUrls: [] } : listFirstPeers(config, found));
   } catch (failure) {
     return reportRefusal(
       requireExpectedError(failure).message,
@@ -55,4 +56,10 @@ export async function tryProxy(
     section: { name: "proxy", seen: `forwards to cluster ${formatId(clusterId)}`, findings: [] },
     peers: members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => ({ name, url }))),
   };
+}
+
+function listFirstPeers(config: NodeConfig, { peers }: FoundingPeers): KnownCluster {
+  const members = new Map<string, readonly string[]>();
+  for (const { name, url } of peers) members.set(name, [...(members.get(name) ?? []), url]);
+  return toFirstPeers({ members, token: getDiscoveryToken(config) || config.initialClusterToken });
 }

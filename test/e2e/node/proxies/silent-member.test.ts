@@ -7,7 +7,7 @@ import { callGateway } from "#test/support/lab/gateway.ts";
 import { openLab } from "#test/support/lab/lab.ts";
 import { Site } from "./site.ts";
 
-/** The proxy asks its members every five seconds, and waits three for an answer. The rest is for a busy machine. */
+/** The proxy leaves a member within 15 seconds. The rest is for a busy machine. */
 const DELAY_MS_MAX = 25_000;
 
 interface Status {
@@ -41,10 +41,10 @@ test.concurrent.for(["http", "https"] as const)(
     const proxy = site.addProxy("static");
     await proxy.start();
     const { writer } = proxy;
-    const [preferred] = await proxy.listEndpoints();
 
-    /** Each case begins with the proxy back at the member that it prefers. */
+    /** Each case stops the member that the proxy is using. */
     const expectPrompt = async (what: string, request: () => Promise<unknown>): Promise<void> => {
+      const [preferred] = await proxy.listEndpoints();
       const thaw = await freeze(site, preferred);
       const startedAt = performance.now();
       // A request that is stuck ends when its member wakes up.
@@ -56,7 +56,8 @@ test.concurrent.for(["http", "https"] as const)(
       console.info(`${what} took ${tookMs} ms`);
       context.expect.soft(tookMs, what).toBeLessThan(DELAY_MS_MAX);
       await waitUntilHealthy(site.members);
-      await context.expect.poll(async () => (await proxy.listEndpoints())[0]).toBe(preferred);
+      await context.expect.poll(() => proxy.listEndpoints()).toHaveLength(3);
+      expect((await proxy.listEndpoints())[0], "the proxy does not go back").not.toBe(preferred);
     };
 
     await expectPrompt("a write on a new gRPC connection", () =>

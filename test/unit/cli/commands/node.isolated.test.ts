@@ -15,7 +15,7 @@ beforeEach(() => {
   process.chdir(createTemporaryFolder());
   vi.mocked(startMember).mockRejectedValue(new RefusedError("flags", "starts a member"));
   vi.mocked(startProxy).mockImplementation(async (_config, { findPeers }) => {
-    throw new RefusedError("flags", `starts a proxy for ${(await findPeers()).join()}`);
+    throw new RefusedError("flags", `starts a proxy for ${(await findPeers()).peerUrls.join()}`);
   });
 });
 

@@ -7,7 +7,7 @@ import type { NodeConfig } from "#etcd-core/config/node-config.ts";
 import { readNodeConfig } from "#etcd-core/config/read-node-config.ts";
 import { createLogger } from "#lib/log/logger.ts";
 import type { NameResolver } from "#lib/resolver.ts";
-import { bootstrap, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { bootstrap, findProxyPeers } from "#node/bootstrap/bootstrap.ts";
 import type { ClusterClient } from "#node/bootstrap/cluster-client.ts";
 import { startTokenService } from "#test/unit/discovery-api/client/token-service.ts";
 import { createRecordingLogger, fakeClusterClient, fakeResolver, member, NOBODY } from "./support.ts";
@@ -205,6 +205,9 @@ describe("bootstrap with a discovery URL", () => {
     expect(await bootstrap(by(service.tokenUrl, "c"), rest)).toEqual({
       type: "proxy",
       peerUrls: ["http://a:2380", "http://b:2380"],
+      foundersId: computeClusterId(
+        ["a", "b"].map((name) => computeMemberId([`http://${name}:2380`], service.tokenUrl)),
+      ),
     });
     expect(lines.map(({ msg }) => msg)).toContain("discovery cluster is full, falling back to proxy");
     // Only quorate's service lists proxies.
@@ -257,18 +260,18 @@ test("a member does not join a cluster that is newer than its --cluster-version"
 
 describe("a proxy finds the peer URLs", () => {
   test("in --initial-cluster, which need not list the proxy", async () => {
-    const urls = await findProxyPeerUrls(
+    const urls = await findProxyPeers(
       config("--proxy=on", "--name=x", `--initial-cluster=b=${B},a=${A}`),
       tools(),
     );
-    expect(urls).toEqual([A, B]);
+    expect(urls.peerUrls).toEqual([A, B]);
   });
 
   test("through a discovery URL, once all members have registered", async () => {
     const service = await startTokenService(1);
-    const urls = findProxyPeerUrls(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
+    const urls = findProxyPeers(config("--proxy=on", `--discovery=${service.tokenUrl}`), tools());
     service.register("a");
-    expect(await urls).toEqual(["http://a:2380"]);
+    expect((await urls).peerUrls).toEqual(["http://a:2380"]);
   });
 
   test("through DNS SRV", async () => {
@@ -277,7 +280,7 @@ describe("a proxy finds the peer URLs", () => {
       { "b.test": ["192.0.2.2"], localhost: ["127.0.0.1"] },
     );
     expect(
-      await findProxyPeerUrls(config("--proxy=on", "--discovery-srv=d.test"), tools(NOBODY, names)),
-    ).toEqual(["https://b.test:1"]);
+      await findProxyPeers(config("--proxy=on", "--discovery-srv=d.test"), tools(NOBODY, names)),
+    ).toMatchObject({ peerUrls: ["https://b.test:1"] });
   });
 });

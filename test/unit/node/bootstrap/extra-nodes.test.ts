@@ -8,7 +8,7 @@ import { Discovery } from "#discovery/service/service.ts";
 import { DiscoveryClient } from "#discovery-api/client/discovery-client.ts";
 import { must } from "#lib/assert.ts";
 import { silentLogger } from "#lib/log/logger.ts";
-import { bootstrap, findProxyPeerUrls } from "#node/bootstrap/bootstrap.ts";
+import { bootstrap, findProxyPeers } from "#node/bootstrap/bootstrap.ts";
 import { buildNodeConfig } from "#test/support/node-config.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { fakeResolver, NOBODY } from "./support.ts";
@@ -19,7 +19,7 @@ const TOOLS = {
   logger: silentLogger,
   signal: new AbortController().signal,
 };
-const PROXY = { type: "proxy", peerUrls: ["http://a:2380"] };
+const PROXY = { type: "proxy", peerUrls: ["http://a:2380"], foundersId: expect.any(BigInt) as bigint };
 
 const named = (name: string): string[] => [
   `--name=${name}`,
@@ -103,7 +103,7 @@ describe.each(["v2", "v3"])("with %s discovery", (protocol) => {
   test("a proxy without saved peer URLs finds them in the token, and is listed", async () => {
     const { start, configure, list } = await openToken(protocol);
     await start(...named("a"));
-    expect(await findProxyPeerUrls(configure(...named("b")), TOOLS)).toEqual(PROXY.peerUrls);
+    expect(await findProxyPeers(configure(...named("b")), TOOLS)).toMatchObject({ peerUrls: PROXY.peerUrls });
     expect(await list()).toEqual(["member a", "proxy b"]);
   });
 

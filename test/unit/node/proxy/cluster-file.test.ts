@@ -21,17 +21,17 @@ test("the proxy's cluster file has etcd's format and mode 0600", async () => {
   expect(statSync(join(folder, "cluster")).mode & 0o777).toBe(0o600);
   expect(statSync(folder).mode & 0o777).toBe(0o700);
   expect(existsSync(join(folder, "cluster.bak"))).toBe(false);
-  expect(new ClusterFile(folder).read()).toEqual({ peerUrls: ["http://a:1", "http://b:1"] });
+  expect(new ClusterFile(folder).read()).toEqual({ peerUrls: ["http://a:1", "http://b:1"], voters: 2 });
 });
 
-test("the proxy's cluster file keeps the cluster's ID and its origin", async () => {
+test("the proxy's cluster file keeps the cluster's ID, its number of voters and its origin", async () => {
   const folder = newFolder();
   const file = new ClusterFile(folder);
   file.createFolder();
-  const known = { clusterId: 0xcdf818194e3a8c32n, peerUrls: ["http://a:1"], origin: "7" };
+  const known = { clusterId: 0xcdf818194e3a8c32n, peerUrls: ["http://a:1"], voters: 3, origin: "7" };
   await file.write(known);
   expect(readFileSync(file.path, "utf8")).toBe(
-    '{"PeerURLs":["http://a:1"],"ClusterID":"cdf818194e3a8c32","Origin":"7"}',
+    '{"PeerURLs":["http://a:1"],"ClusterID":"cdf818194e3a8c32","Voters":3,"Origin":"7"}',
   );
   expect(new ClusterFile(folder).read()).toEqual(known);
 });

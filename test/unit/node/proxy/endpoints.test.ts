@@ -30,14 +30,39 @@ const listAvailableUrls = (endpoints: Endpoints): string[] =>
 const get = (endpoints: Endpoints, at: number): Endpoint =>
   must(endpoints.all[at], () => `no endpoint ${at}`);
 
-test("the proxy shuffles its endpoints when they change, and otherwise returns to the same order", () => {
-  const numbers = [0.999, 0.999, 0];
-  const endpoints = open({ random: () => numbers.shift() ?? 0 });
-  endpoints.prefer(get(endpoints, 2));
+test("the proxy shuffles its endpoints when they change, but stays with the one in use until it leaves", () => {
+  const lines: string[] = [];
+  const endpoints = open({ random: () => 0, logger: createLogger("info", (line) => lines.push(line)) });
+  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
+  endpoints.update([...MEMBERS, { peerUrls: [], clientUrls: ["http://new:1"] }]);
+  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], "http://new:1", M[0]]);
+  expect(lines).toEqual([]);
+  endpoints.update(MEMBERS.slice(2));
+  expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { msg: "proxy left a member", endpoint: M[1], reason: "it is no longer a member of the cluster" },
+  ]);
+});
+
+test("the proxy logs why it leaves a member, and does not return when that member recovers", () => {
+  const lines: string[] = [];
+  const endpoints = open({ logger: createLogger("info", (line) => lines.push(line)) });
+  const first = get(endpoints, 0);
+  first.illness = "no leader";
+  endpoints.prefer(get(endpoints, 1));
+  first.illness = undefined;
   endpoints.update(MEMBERS);
-  expect(listAvailableUrls(endpoints)).toEqual(M);
-  endpoints.update(MEMBERS.slice(1));
-  expect(listAvailableUrls(endpoints)).toEqual([M[2], M[1]]);
+  expect(listAvailableUrls(endpoints)).toEqual([M[1], M[2], M[0]]);
+  expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { msg: "proxy left a member", endpoint: M[0], reason: "no leader" },
+  ]);
+});
+
+test("the proxy only tries an unhealthy member if no other is left", () => {
+  const endpoints = open();
+  get(endpoints, 0).illness = "no leader";
+  expect(listAvailableUrls(endpoints)).toEqual(M.slice(1));
+  for (const at of [1, 2]) get(endpoints, at).fail("reset");
+  expect(listAvailableUrls(endpoints)).toEqual([M[0]]);
 });
 
 test("the proxy skips a failed endpoint until the failure wait ends, even if it refreshes", () => {

@@ -1,7 +1,8 @@
 /** The proxy's own responses, and those that it relays. */
-import { type AddressInfo, connect, createServer } from "node:net";
+import { once } from "node:events";
+import { request, type ServerResponse } from "node:http";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { BODY_BYTES_MAX } from "#node/proxy/reverse.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { exchange, findUnusedUrl, openMember, openProxy, type TestProxy } from "./support.ts";
 
@@ -153,16 +154,67 @@ describe("the proxy", () => {
     }
   });
 
-  test("tries the next member when one does not respond, even for a write", async () => {
+  test("repeats a read at the next member when a connection breaks", async () => {
     const dead = await findUnusedUrl();
     const breaking = await openMember((incoming) => incoming.socket.destroy());
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([dead, breaking.url, member.url]);
-    const response = await fetch(`${proxy.url}/v2/keys/a`, { method: "POST", body: "value=1" });
-    expect(await response.text()).toBe("got");
-    expect(breaking.seen.map(({ body }) => body)).toEqual(["value=1"]);
-    expect(member.seen.map(({ body }) => body)).toEqual(["value=1"]);
+    expect(await (await fetch(`${proxy.url}/v2/keys/a`)).text()).toBe("got");
     expect(proxy.failed).toEqual([dead, breaking.url]);
+  });
+
+  test.each(["POST", "PUT", "DELETE"])(
+    "takes a %s past a member that is down, but never sends it twice",
+    async (method) => {
+      const dead = await findUnusedUrl();
+      const breaking = await openMember((incoming) => incoming.socket.destroy());
+      const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+      const proxy = await openProxy([dead, breaking.url, member.url]);
+      const send = (body: string) => fetch(`${proxy.url}/v2/keys/a`, { method, body });
+      const response = await send("value=1");
+      expect([response.status, await response.json()]).toEqual([
+        502,
+        {
+          message: `httpproxy: no response from ${breaking.url}: socket hang up; the request may still take effect`,
+        },
+      ]);
+      expect(await (await send("value=2")).text()).toBe("got");
+      expect(breaking.seen.map(({ body }) => body)).toEqual(["value=1"]);
+      expect(member.seen.map(({ body }) => body)).toEqual(["value=2"]);
+      expect(proxy.failed).toEqual([dead, breaking.url]);
+    },
+  );
+
+  test("fails only one write if all idle connections to a member have broken unnoticed", async () => {
+    const waiting: ServerResponse[] = [];
+    const member = await openMember(({ socket }, outgoing) => {
+      if (broken.has(socket)) socket.resetAndDestroy();
+      else if (waiting.push(outgoing) >= 3) for (const each of waiting) each.end("got");
+    });
+    let broken = new Set<Socket>();
+    const { url } = await openProxy([member.url]);
+    const put = async (): Promise<number> => {
+      const response = await fetch(`${url}/a`, { method: "PUT" });
+      await response.text();
+      return response.status;
+    };
+    await Promise.all([put(), put(), put()]);
+    broken = new Set(member.sockets);
+    waiting.length = 0;
+    expect(await put()).toBe(502);
+    expect(await Promise.all([put(), put(), put()])).toEqual([200, 200, 200]);
+  });
+
+  test("keeps using a verified connection while no member can be verified", async () => {
+    const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
+    const proxy = await openProxy([member.url, await findUnusedUrl()]);
+    const put = async (): Promise<string> => (await fetch(`${proxy.url}/a`, { method: "PUT" })).text();
+    await put();
+    for (const endpoint of proxy.endpoints.all) {
+      endpoint.mismatch = "silent";
+      endpoint.fail("silent");
+    }
+    expect([await put(), member.sockets.size]).toEqual(["got", 1]);
   });
 
   test("relays an error status without marking the member as failed", async () => {
@@ -229,13 +281,13 @@ describe("the proxy", () => {
         return isStray && url.text === stray.url ? Promise.reject(new Error("stray")) : Promise.resolve();
       },
     });
-    const put = async (): Promise<string> => (await fetch(`${proxy.url}/a`, { method: "PUT" })).text();
-    expect([await put(), await put(), checks]).toEqual(["first", "first", [stray.url]]);
+    const get = async (): Promise<string> => (await fetch(`${proxy.url}/a`)).text();
+    expect([await get(), await get(), checks]).toEqual(["first", "first", [stray.url]]);
 
     // The proxy only learns that its idle connection is dead when it uses it.
     isStray = true;
     stray.server.removeAllListeners("request").on("request", ({ socket }) => socket.resetAndDestroy());
-    expect(await put()).toBe("second");
+    expect(await get()).toBe("second");
     expect(checks).toEqual([stray.url, stray.url, member.url]);
   });
 
@@ -254,13 +306,13 @@ describe("the proxy", () => {
   });
 
   test.each([
-    ["GET", "got"],
-    ["PUT", '{"message":"httpproxy: silent; the request may still take effect"}'],
+    ["GET", /^got$/],
+    ["PUT", /no response from \S+ silent; the request may still take effect/],
   ])("answers a %s whose member it has given up on with %s", async (method, expected) => {
     const silent = await openMember(() => proxy.upstream.disconnect("silent"));
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const proxy = await openProxy([silent.url, member.url]);
-    expect(await (await fetch(`${proxy.url}/a`, { method })).text()).toBe(expected);
+    expect(await (await fetch(`${proxy.url}/a`, { method })).text()).toMatch(expected);
   });
 
   test("fails its health check with the reason if it has no member", async () => {
@@ -326,30 +378,55 @@ describe("the proxy", () => {
   });
 });
 
-describe("the proxy does not forward a request body", () => {
-  const put = async (url: string, bytes: number): Promise<unknown[]> => {
-    const response = await fetch(`${url}/v2/keys/a`, { method: "PUT", body: "x".repeat(bytes) });
+describe("the proxy, given a request body,", () => {
+  const put = async (url: string, body: string): Promise<unknown[]> => {
+    const response = await fetch(`${url}/v2/keys/a`, { method: "PUT", body });
     return [response.status, await response.text()];
   };
+  const LARGE = Array.from({ length: 200_000 }, (_, at) => at).join();
 
-  test("that is too long, and answers 413", async () => {
+  test.each([
+    ["Content-Length", String(LARGE.length)],
+    ["Transfer-Encoding", "chunked"],
+  ])("streams a large one with %s", async (name, value) => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const { url } = await openProxy([member.url]);
-    expect(await put(url, BODY_BYTES_MAX)).toEqual([200, "got"]);
-    expect(await put(url, BODY_BYTES_MAX + 1)).toEqual([
-      413,
-      '{"message":"httpproxy: the request body is longer than 33554432 bytes"}',
-    ]);
-    expect(member.seen).toHaveLength(1);
+    const sending = request(`${url}/a`, { method: "DELETE", headers: { [name]: value }, agent: false });
+    sending.write(LARGE.slice(0, 100_000));
+    await once(member.server, "request");
+    await once(sending.end(LARGE.slice(100_000)), "response");
+    expect(member.seen[0]?.headers.join("|")).toContain(`${name}|${value}`);
+    expect(member.seen[0]?.body === LARGE).toBe(true);
   });
 
-  test("that is truncated", async () => {
+  test("relays a response that comes before the end of a large one, and serves the connection's next request", async () => {
+    const member = await openMember(() => undefined);
+    member.server.removeAllListeners("request").on("request", ({ url }, outgoing) => outgoing.end(url));
+    const { port } = await openProxy([member.url]);
+    const socket = connect(port, "127.0.0.1").setEncoding("utf8");
+    onTestFinished(() => void socket.destroy());
+    let received = "";
+    socket.on("data", (text: string) => (received += text));
+    socket.write(`PUT /first HTTP/1.1\r\nHost: q\r\nContent-Length: ${2 * LARGE.length}\r\n\r\n${LARGE}`);
+    await expect.poll(() => received).toContain("/first");
+    await expect.poll(() => member.sockets.size).toBe(0);
+    socket.write(`${LARGE}GET /second HTTP/1.1\r\nHost: q\r\n\r\n`);
+    await expect.poll(() => received).toContain("/second");
+  });
+
+  test("answers a large one with the reason if it has no member", async () => {
+    const { url } = await openProxy([]);
+    expect(await put(url, LARGE)).toEqual([503, expect.stringContaining("100% lost")]);
+  });
+
+  test.each([3, 100_000])("never completes one that is cut off after %i bytes", async (bytes) => {
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
-    const { port, url } = await openProxy([member.url]);
-    const socket = connect(port, "127.0.0.1");
-    socket.write("PUT /a HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\nabc");
-    await new Promise<void>((resolve) => socket.end(resolve));
-    expect(await put(url, 3)).toEqual([200, "got"]);
-    expect(member.seen.map(({ body }) => body)).toEqual(["xxx"]);
+    const proxy = await openProxy([member.url]);
+    const socket = connect(proxy.port, "127.0.0.1").resume();
+    socket.end(`PUT /a HTTP/1.1\r\nHost: q\r\nContent-Length: ${bytes + 1}\r\n\r\n${"a".repeat(bytes)}`);
+    await once(socket, "close");
+    await expect.poll(() => member.sockets.size).toBe(0);
+    expect(await put(proxy.url, "xxx")).toEqual([200, "got"]);
+    expect([member.seen.map(({ body }) => body), proxy.failed]).toEqual([["xxx"], []]);
   });
 });

@@ -2,10 +2,12 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { must } from "#lib/assert.ts";
 import { createLogger } from "#lib/log/logger.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
 import type { ClusterSource } from "#node/bootstrap/cluster-source.ts";
 import { getMembers, type RemoteCluster } from "#node/peer/cluster-http.ts";
 import { ClusterFile, type KnownCluster } from "#node/proxy/cluster-file.ts";
 import { Endpoints } from "#node/proxy/endpoints.ts";
+import { HealthChecks } from "#node/proxy/health.ts";
 import { OwnCluster } from "#node/proxy/own-cluster.ts";
 import { Peers } from "#node/proxy/peers.ts";
 
@@ -16,6 +18,15 @@ const toClientUrl = (host: number): string => `http://10.0.0.${host}:2379`;
 
 /** The answer of each peer URL. A URL that is missing here refuses the connection. */
 const network = new Map<string, () => Promise<RemoteCluster>>();
+
+/** The client URLs whose health check fails at once, and those where it runs into its timeout. */
+const unhealthy = new Set<string>();
+const hanging = new Set<string>();
+
+function askHealth({ text }: DialTarget): Promise<string | undefined> {
+  if (hanging.has(text)) return new Promise((resolve) => setTimeout(resolve, 2000, "timeout"));
+  return Promise.resolve(unhealthy.has(text) ? "no leader" : undefined);
+}
 
 function run(clusterId: bigint, hosts: readonly number[], learner?: number): void {
   const members = hosts.map((host) => ({
@@ -29,6 +40,11 @@ function run(clusterId: bigint, hosts: readonly number[], learner?: number): voi
 }
 
 function freeze(host: number): void {
+  hanging.add(toClientUrl(host));
+  closePeerPort(host);
+}
+
+function closePeerPort(host: number): void {
   network.set(
     toPeerUrl(host),
     () => new Promise((_resolve, reject) => setTimeout(reject, 3000, new Error("timeout"))),
@@ -37,7 +53,7 @@ function freeze(host: number): void {
 
 beforeEach(() => {
   vi.useFakeTimers();
-  network.clear();
+  for (const each of [network, unhealthy, hanging]) each.clear();
   vi.mocked(getMembers).mockReset();
   vi.mocked(getMembers).mockImplementation(
     (url) => network.get(url)?.() ?? Promise.reject(new Error("refused")),
@@ -55,13 +71,16 @@ async function open(source: Partial<ClusterSource> = {}, refreshIntervalMs = 500
   vi.spyOn(file, "write").mockImplementation((known) => Promise.resolve(void saved.push(known)));
   vi.spyOn(file, "exists", "get").mockImplementation(() => saved.length > 0);
   const disconnected: string[] = [];
+  const disconnect = (_reason: string, url?: DialTarget): void => void disconnected.push(url?.text ?? "all");
+  const endpoints = new Endpoints({ failureWaitMs: 5000, logger, random: () => 0.999 });
   const cluster = new OwnCluster({
     known: { peerUrls: [1, 2, 3].map(toPeerUrl) },
-    source: { findPeers: () => Promise.resolve([]), ...source },
+    source: { findPeers: () => Promise.resolve({ peerUrls: [] }), ...source },
     file,
     peers: new Peers({ timeoutMs: 3000 }),
-    endpoints: new Endpoints({ failureWaitMs: 5000, logger, random: () => 0.999 }),
-    disconnect: (_reason, url) => disconnected.push(url?.text ?? "all"),
+    endpoints,
+    health: new HealthChecks({ endpoints, ask: askHealth, disconnect, logger }),
+    disconnect,
     listeners: [],
     refreshIntervalMs,
     logger,
@@ -87,7 +106,7 @@ test("a proxy rejects a stray member at once, and uses it again when it has rejo
   await expect(verify(1)).rejects.toThrow("http://10.0.0.1:2380 is the only member of cluster 9");
   await vi.advanceTimersByTimeAsync(20_000);
   expect(listConfirmed()).toEqual([2, 3]);
-  expect(saved.at(-1)).toEqual({ clusterId: 7n, peerUrls: [1, 2, 3].map(toPeerUrl) });
+  expect(saved.at(-1)).toEqual({ clusterId: 7n, peerUrls: [1, 2, 3].map(toPeerUrl), voters: 3 });
   expect(countLines("not part of this proxy's cluster")).toBe(1);
   run(7n, [1, 2, 3]);
   await verify(1);
@@ -120,16 +139,81 @@ test("a silent member delays neither the start nor the checks of the others, and
   const { verify, listConfirmed, disconnected } = await open();
   await verify(2);
   expect(disconnected).toEqual([]);
-  await vi.advanceTimersByTimeAsync(3000);
+  await vi.advanceTimersByTimeAsync(5000);
   expect([listConfirmed(), disconnected]).toEqual([[2, 3], [toClientUrl(1)]]);
 });
 
-test("established connections stay if no other member could take their clients", async () => {
+test.each([[[1]], [[1, 2, 3]]])(
+  "established connections stay if the peer ports of %j close",
+  async (hosts) => {
+    run(7n, [1, 2, 3]);
+    const { disconnected, verify } = await open();
+    for (const host of hosts) closePeerPort(host);
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(disconnected).toEqual([]);
+    const result = verify(1).catch(String);
+    await vi.advanceTimersByTimeAsync(6000);
+    expect(await result).toContain("does not answer");
+  },
+);
+
+test.each([
+  ["hangs", hanging, 10_000],
+  ["fails", unhealthy, 6000],
+])("a proxy leaves a member whose health check %s, and says why once", async (_how, failing, afterMs) => {
+  run(7n, [1, 2, 3]);
+  const { listConfirmed, disconnected, countLines } = await open();
+  failing.add(toClientUrl(1));
+  await vi.advanceTimersByTimeAsync(afterMs);
+  expect([listConfirmed(), disconnected]).toEqual([[2, 3], [toClientUrl(1)]]);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect([new Set(disconnected).size, countLines("unhealthy member")]).toEqual([1, 1]);
+  failing.clear();
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(listConfirmed()).toContain(1);
+});
+
+test("a proxy stays with its member through an election, even if that member is the last to recover", async () => {
+  run(7n, [1, 2, 3]);
+  const { listConfirmed, disconnected } = await open();
+  for (const host of [1, 2, 3]) unhealthy.add(toClientUrl(host));
+  await vi.advanceTimersByTimeAsync(29_900);
+  for (const host of [2, 3]) unhealthy.delete(toClientUrl(host));
+  await vi.advanceTimersByTimeAsync(500);
+  unhealthy.clear();
+  await vi.advanceTimersByTimeAsync(30_000);
+  expect([listConfirmed(), disconnected]).toEqual([[1, 2, 3], []]);
+});
+
+test("a proxy does not leave its member for a healthy one that it cannot verify", async () => {
   run(7n, [1, 2, 3]);
   const { disconnected } = await open();
-  network.clear();
-  await vi.advanceTimersByTimeAsync(5000);
+  run(9n, [3]);
+  for (const host of [1, 2]) unhealthy.add(toClientUrl(host));
+  await vi.advanceTimersByTimeAsync(60_000);
   expect(disconnected).toEqual([]);
+});
+
+test("a proxy leaves a silent member even if no member has a working health check", async () => {
+  run(7n, [1, 2, 3]);
+  for (const host of [1, 2, 3]) unhealthy.add(toClientUrl(host));
+  const { disconnected } = await open();
+  freeze(1);
+  await vi.advanceTimersByTimeAsync(15_000);
+  expect([...new Set(disconnected)]).toEqual([toClientUrl(1)]);
+});
+
+test("a proxy follows a restore on the same addresses, and logs it", async () => {
+  run(7n, [1, 2, 3]);
+  const { verify, saved, disconnected, countLines } = await open();
+  run(9n, [1, 2, 3]);
+  await vi.advanceTimersByTimeAsync(5000);
+  await verify(1);
+  expect([saved.at(-1)?.clusterId, disconnected, countLines("moved to another cluster")]).toEqual([
+    9n,
+    ["all"],
+    1,
+  ]);
 });
 
 test("a proxy follows the replacement of all members, and leaves out a learner", async () => {

@@ -1,89 +1,29 @@
 /** A complete proxy: how it finds and remembers members, and how it stops. */
 
-import dns from "node:dns";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
-import * as fc from "fast-check";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { createLogger } from "#lib/log/logger.ts";
+import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequest, requestMember } from "#net/client/http-client.ts";
-import { type Proxy, startProxy } from "#node/proxy/start.ts";
+import type { Proxy } from "#node/proxy/start.ts";
 import { makeAuthority } from "#test/support/certificates.ts";
-import { buildNodeConfig } from "#test/support/node-config.ts";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { createTestAuthority, listTlsFlags } from "../authority.ts";
 import { exchange, type FakeMember, findUnusedUrl, openMember } from "./support.ts";
-
-interface Started extends Proxy {
-  readonly dataDir: string;
-  readonly lines: string[];
-  /** How often the proxy has looked up its peer URLs from its flags. */
-  readonly asked: () => number;
-}
-
-function newDataDir(): string {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-proxy-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
-
-async function start(
-  peerUrls: readonly string[],
-  flags: readonly string[] = [],
-  dataDir = newDataDir(),
-  origin?: string,
-): Promise<Started> {
-  const lines: string[] = [];
-  let asked = 0;
-  const given = ["--proxy=on", `--data-dir=${dataDir}`, "--listen-client-urls=http://127.0.0.1:0", ...flags];
-  const proxy = await startProxy(
-    buildNodeConfig("--proxy-dial-timeout=60000", ...given),
-    {
-      origin,
-      findPeers() {
-        asked++;
-        return Promise.resolve(peerUrls);
-      },
-    },
-    createLogger("info", (line) => lines.push(line)),
-  );
-  onTestFinished(() => proxy.close(0));
-  return { ...proxy, dataDir, lines, asked: () => asked };
-}
-
-/** Opens a fake member that uses one URL for both peers and clients. */
-async function openCluster(
-  answer = "got",
-  advertised = {},
-  others: readonly object[] = [],
-): Promise<FakeMember> {
-  const member: FakeMember = await openMember((incoming, outgoing) => {
-    if (incoming.url !== "/members") {
-      outgoing.end(answer);
-      return;
-    }
-    outgoing.writeHead(200, { "Content-Type": "application/json", "X-Etcd-Cluster-Id": "cdf818194e3a8c32" });
-    const one = { id: 1, peerURLs: [member.url], name: "m1", clientURLs: [member.url], ...advertised };
-    outgoing.end(`${JSON.stringify([one, ...others])}\n`);
-  });
-  return member;
-}
-
-const text = async (proxy: Proxy, path = "/v2/keys/a"): Promise<string> =>
-  (await fetch(`${proxy.clientUrls[0]}${path}`)).text();
+import { newDataDir, openCluster, start, text } from "./whole-proxy.ts";
 
 test("the proxy finds the members through any live peer, and saves their URLs", async () => {
   const dead = await findUnusedUrl();
   const member = await openCluster("got", {}, [{ id: 2, peerURLs: [dead] }]);
-  const proxy = await start([await findUnusedUrl(), member.url]);
+  const proxy = await start([await findUnusedUrl(), dead, member.url]);
   expect(await text(proxy)).toBe("got");
   const file = join(proxy.dataDir, "proxy", "cluster");
   expect(readFileSync(file, "utf8")).toBe(
-    `{"PeerURLs":${JSON.stringify([member.url, dead].toSorted())},"ClusterID":"cdf818194e3a8c32"}`,
+    `{"PeerURLs":${JSON.stringify([member.url, dead].toSorted())},"ClusterID":"cdf818194e3a8c32","Voters":2}`,
   );
   const log = proxy.lines.join("");
   for (const msg of [
@@ -117,6 +57,24 @@ test.each([
   const member = await openCluster("got", { peerURLs: ["http://192.0.2.1:2380"], clientURLs });
   const proxy = await start([member.url]);
   expect(proxy.lines.join("").includes("--advertise-client-urls")).toBe(warns);
+});
+
+test("the proxy closes a watch at an unhealthy member, and sends the next one to another member", async () => {
+  vi.spyOn(Math, "random").mockReturnValue(0.999);
+  let isHealthy = true;
+  const first = await openMember(({ url }, outgoing) => {
+    if (url === "/watch") outgoing.write("first");
+    else outgoing.writeHead(isHealthy ? 200 : 503).end('{"health":"false","reason":"RAFT NO LEADER"}');
+  });
+  const member = await openCluster("", { clientURLs: [first.url, (await openCluster("second")).url] });
+  const proxy = await start([member.url], ["--proxy-refresh-interval=50"]);
+  const watch = await fetch(`${proxy.clientUrls[0]}/watch`);
+  isHealthy = false;
+  await expect(watch.text()).rejects.toThrow("terminated");
+  expect(await text(proxy, "/watch")).toBe("second");
+  expect(proxy.lines.find((line) => line.includes("proxy left a member"))).toContain(
+    `${first.url} fails its health check (RAFT NO LEADER)`,
+  );
 });
 
 test("the proxy prefers its saved peer URLs to its flags", async () => {
@@ -204,48 +162,6 @@ test("the proxy reports a listen port that is in use", async () => {
   await expect(start([member.url], [`--listen-client-urls=${first.clientUrls[0]}`])).rejects.toThrow(
     "the port is in use",
   );
-});
-
-test("malformed requests neither stop the proxy nor mark a member as failed", async () => {
-  const member = await openCluster();
-  const proxy = await start([member.url]);
-  const port = Number(new URL(proxy.clientUrls[0] ?? "").port);
-  const piece = fc.oneof(
-    fc.constantFrom(
-      "GET ",
-      "PUT ",
-      "HEAD ",
-      "/v2/keys/a",
-      "http://\xff/",
-      " HTTP/1.1\r\n",
-      "Host: q\r\n",
-      "\r\n",
-    ),
-    fc.constantFrom(
-      "Content-Length: 3\r\n",
-      "Transfer-Encoding: chunked\r\n",
-      "3\r\nabc\r\n0\r\n\r\n",
-      "abc",
-    ),
-    fc.constantFrom(
-      "Connection: close, x-a\r\n",
-      "X-Forwarded-For: \xe9\r\n",
-      "x-a: \t\x80\r\n",
-      "Expect: x\r\n",
-    ),
-    fc.string({ maxLength: 8, unit: "binary-ascii" }),
-  );
-  await fc.assert(
-    fc.asyncProperty(fc.array(piece, { maxLength: 12 }), async (pieces) => {
-      await exchange(
-        port,
-        `${pieces.join("")}\r\n\r\nGET / HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n\x00`,
-      );
-    }),
-    { numRuns: 300, interruptAfterTimeLimit: 20_000 },
-  );
-  expect(await text(proxy)).toBe("got");
-  expect(proxy.lines.join("")).not.toContain("marked endpoint unavailable");
 });
 
 test("the proxy serves TLS, and prefers HTTP/1.1 to HTTP/2", async () => {
@@ -351,7 +267,10 @@ describe("with the clock stopped, the proxy", () => {
   }
 
   test("avoids a failed member for --proxy-failure-wait", async () => {
-    const dead = await findUnusedUrl();
+    // It passes its health check, which would otherwise keep the proxy away for longer.
+    const { url: dead } = await openMember(({ url, socket }, outgoing) =>
+      url?.startsWith("/health") ? outgoing.end() : socket.destroy(),
+    );
     const member = await openClusterWith(dead);
     const proxy = await start([member.url], [RARELY, "--proxy-failure-wait=9000"]);
     expect(await send(proxy, "/v2/keys/a")).toBe("got");
@@ -362,7 +281,9 @@ describe("with the clock stopped, the proxy", () => {
   test("asks for the members again after --proxy-refresh-interval", async () => {
     const member = await openCluster();
     const proxy = await start([member.url], ["--proxy-refresh-interval=90000"]);
-    const asked = once(member.server, "request").then(() => performance.now());
+    const asked = new Promise<number>((resolve) =>
+      member.server.on("request", ({ url }) => url === "/members" && resolve(performance.now())),
+    );
     const startedAt = performance.now();
     for (const ms of [45_000, 44_999, 1]) await listEndpointsAfter(proxy, ms);
     expect((await asked) - startedAt).toBe(90_000);
@@ -374,7 +295,7 @@ describe("with the clock stopped, the proxy", () => {
     const proxy = await start([member.url], [RARELY, "--proxy-dial-timeout=9000"]);
     // A connection over loopback never hangs, so let the lookup of the member's name hang instead.
     const dialing = Promise.withResolvers<void>();
-    vi.spyOn(dns, "lookup").mockImplementation(() => dialing.resolve());
+    vi.spyOn(lastingResolver, "addresses").mockImplementation(() => new Promise(() => dialing.resolve()));
     const response = send(proxy, "/v2/keys/a");
     await dialing.promise;
     expect(await listEndpointsAfter(proxy, 8999)).toContain(url);
@@ -383,7 +304,17 @@ describe("with the clock stopped, the proxy", () => {
   });
 
   test("gives up on a member that does not read after --proxy-write-timeout", async () => {
-    const stalled = createServer().listen(0, "127.0.0.1");
+    const isWriting = Promise.withResolvers<void>();
+    const stalled = createServer((socket) => {
+      onTestFinished(() => void socket.destroy());
+      socket.once("data", (bytes) => {
+        if (bytes.includes("GET /health")) socket.end("HTTP/1.1 200 OK\r\n\r\n");
+        else {
+          socket.pause();
+          isWriting.resolve();
+        }
+      });
+    }).listen(0, "127.0.0.1");
     onTestFinished(() => void stalled.close());
     await once(stalled, "listening");
     const url = `http://127.0.0.1:${(stalled.address() as AddressInfo).port}`;
@@ -394,12 +325,13 @@ describe("with the clock stopped, the proxy", () => {
     );
     // The body is too large for the kernel's buffers.
     const response = send(proxy, "/v2/keys/a", "v".repeat(30 * 2 ** 20));
-    const [socket] = (await once(stalled, "connection")) as [Socket];
-    onTestFinished(() => void socket.destroy());
-    await once(socket, "readable");
+    await isWriting.promise;
+    // Each turn of the event loop moves at least 64 KiB, until those buffers are full.
+    for (let turns = 0; turns < 1000; turns++) await nextTurn();
     expect(await listEndpointsAfter(proxy, 14_999)).toContain(url);
     // The deadline is checked in steps of a fifth.
     expect(await listEndpointsAfter(proxy, 3001)).not.toContain(url);
-    expect(await response).toBe("got");
+    expect(await response).toContain("write: i/o timeout; the request may still take effect");
+    expect(await send(proxy, "/v2/keys/a", "v")).toBe("got");
   });
 });

@@ -58,6 +58,7 @@ export interface TestProxy {
   readonly metrics: ProxyMetrics;
   readonly tunnels: Tunnels;
   readonly upstream: Upstream;
+  readonly endpoints: Endpoints;
   /** Members that failed, in order. */
   readonly failed: string[];
 }
@@ -126,7 +127,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     await listener.close(0);
   });
   const [url = ""] = listener.urls;
-  return { url, port: Number(new URL(url).port), metrics, tunnels, upstream, failed };
+  return { url, port: Number(new URL(url).port), metrics, tunnels, upstream, endpoints, failed };
 }
 
 /** Writes bytes and reads until the other side closes. */

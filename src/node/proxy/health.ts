@@ -1,0 +1,94 @@
+/**
+ * Leaves members that cannot serve. A member whose disk hangs, or that is cut off from the others, still accepts
+ * connections and names its cluster, so only its `/health` shows that its clients would be better off elsewhere.
+ */
+
+import type { Logger } from "pino";
+import { getErrorMessage } from "#lib/errors.ts";
+import { parseJsonObject } from "#lib/json-object.ts";
+import type { DialTarget } from "#net/client/dial-target.ts";
+import { type MemberRequestOptions, PeerUnreachableError, requestMember } from "#net/client/http-client.ts";
+import type { Endpoint, Endpoints } from "./endpoints.ts";
+
+/** When an election ends, the members recover one after another. This pause lets the last one catch up. */
+const RECHECK_MS = 1000;
+/** A full database fails the check at every member, which would hide the one that really cannot serve. */
+const REQUEST = { method: "GET", path: "/health?exclude=NOSPACE", responseBytesMax: 4096 } as const;
+
+export interface HealthOptions {
+  readonly endpoints: Endpoints;
+  /** Returns why a member is not healthy, or undefined if it is. */
+  readonly ask: (url: DialTarget) => Promise<string | undefined>;
+  /** Closes the established connections to a client URL. */
+  readonly disconnect: (reason: string, url: DialTarget) => void;
+  readonly logger: Logger;
+}
+
+export class HealthChecks {
+  readonly #options: HealthOptions;
+  #isRunning = false;
+
+  constructor(options: HealthOptions) {
+    this.#options = options;
+  }
+
+  /** Closes the connections to each member that does worse than another one twice in a row. */
+  async run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      const suspects = await this.#findWorse();
+      if ([...suspects.keys()].every(({ illness }) => illness !== undefined)) return this.#leave(suspects);
+      await new Promise((resolve) => setTimeout(resolve, RECHECK_MS).unref());
+      const again = await this.#findWorse();
+      this.#leave(new Map([...again].filter(([endpoint]) => suspects.has(endpoint))));
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  /**
+   * Returns the members that do worse than one that could take over their clients, each with the reason. If all fail
+   * alike, as during an election, there are none. But a member that is also silent at its peer URL is worse than one that
+   * answers there, which matters if the client URLs only serve gRPC, and so have no `/health`.
+   */
+  async #findWorse(): Promise<ReadonlyMap<Endpoint, string>> {
+    const { endpoints, ask } = this.#options;
+    const results = await Promise.all(
+      endpoints.all.map(async (endpoint) => ({ endpoint, problem: await ask(endpoint.url) })),
+    );
+    const alternatives = results.filter(({ endpoint }) => endpoint.isReachable);
+    const hasHealthy = alternatives.some(({ problem }) => problem === undefined);
+    const worse = new Map<Endpoint, string>();
+    for (const { endpoint, problem } of results) {
+      const isWorse = hasHealthy || (alternatives.length > 0 && endpoint.mismatch !== undefined);
+      if (problem !== undefined && isWorse) worse.set(endpoint, problem);
+    }
+    return worse;
+  }
+
+  #leave(unhealthy: ReadonlyMap<Endpoint, string>): void {
+    const { endpoints, disconnect, logger } = this.#options;
+    for (const endpoint of endpoints.all) {
+      const reason = unhealthy.get(endpoint);
+      const fields = { endpoint: endpoint.url.text, reason };
+      if (reason !== undefined && endpoint.illness === undefined)
+        logger.warn(fields, "not forwarding to an unhealthy member");
+      endpoint.illness = reason;
+      if (reason !== undefined) disconnect(reason, endpoint.url);
+    }
+  }
+}
+
+/** Returns why a member is not healthy, or undefined if it is. Source: etcd `server/etcdserver/api/etcdhttp/health.go`. */
+export async function askHealth(url: DialTarget, options: MemberRequestOptions): Promise<string | undefined> {
+  const describe = (detail: string): string => `${url.text} fails its health check (${detail})`;
+  try {
+    const { status, body } = await requestMember(url.text, REQUEST, options);
+    if (status === 200) return undefined;
+    const reason = parseJsonObject(body)?.["reason"];
+    return describe(typeof reason === "string" && reason !== "" ? reason : `status ${status}`);
+  } catch (error) {
+    return describe(error instanceof PeerUnreachableError ? error.reason : getErrorMessage(error));
+  }
+}
