@@ -34,8 +34,12 @@ export interface BudgetLimits {
 }
 
 const MEBIBYTE = 1024 * 1024;
-/** Limits for nodes and proxies. */
+/** Limits for members. */
 export const KEYSPACE_LIMITS: BudgetLimits = { softBytes: 36 * MEBIBYTE, hardBytes: 192 * MEBIBYTE };
+/** A proxy streams, so it only holds a few buffers for each connection that is backed up. */
+export const PROXY_LIMITS: BudgetLimits = { ...KEYSPACE_LIMITS, hardBytes: 96 * MEBIBYTE };
+/** A paused stream goes on reading until it holds about this much, and no event says when it does. */
+export const READ_AHEAD_BYTES = 128 * 1024;
 
 const SWEEP_MS = 250;
 /**

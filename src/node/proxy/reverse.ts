@@ -11,6 +11,7 @@ import { BodyBuffer } from "#lib/bytes/body-buffer.ts";
 import { formatProblem, getErrorCode, getErrorMessage } from "#lib/errors.ts";
 import { formatRemoteAddress } from "#lib/host-port.ts";
 import { Http1Meter } from "#lib/limits/http1-meter.ts";
+import { READ_AHEAD_BYTES } from "#lib/limits/memory-budget.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { formatHostHeader } from "#net/client/dial-target.ts";
 import { finishRequest, type RequestOptions, waitForResponse } from "#net/client/http-request.ts";
@@ -28,6 +29,8 @@ import type { Connection, ProxiedCluster, Upstream } from "./upstream.ts";
  * streamed, so that it takes no memory while a member hangs. Only the member limits its size.
  */
 const BUFFERED_BYTES_MAX = 64 * 1024;
+/** The memory of a streamed body that is stuck: the message and its socket both read ahead. */
+const STREAMED_BYTES_MAX = 2 * READ_AHEAD_BYTES;
 
 const STALE_CODES = new Set(["ECONNRESET", "EPIPE"]);
 const REPEATABLE_METHODS = new Set(["GET", "HEAD"]);
@@ -121,8 +124,7 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
     const available = cluster.endpoints.available();
     const remote = formatRemoteAddress(incoming.socket);
     const signal = createDisconnectSignal(outgoing);
-    // Discard what no member has read, so that the client can finish its request and read the response.
-    if (!body.isComplete) outgoing.once("finish", discardBody);
+    if (!body.isComplete) prepareStreaming(incoming, outgoing);
     let response: IncomingMessage | undefined;
     try {
       response = await sendToAny(available, incoming, body, signal);
@@ -167,8 +169,15 @@ function createDisconnectSignal(outgoing: ServerResponse): AbortSignal {
   return disconnect.signal;
 }
 
-function discardBody(this: ServerResponse): void {
-  this.req.unpipe().resume();
+/** Charges a streamed body for the buffers that it may fill. */
+function prepareStreaming(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  // Discard what no member has read, so that the client can finish its request and read the response.
+  outgoing.once("finish", () => incoming.unpipe().resume());
+  const meter = Http1Meter.find(incoming.socket);
+  if (meter === undefined) return;
+  const heldBytes = Math.min(Number(incoming.headers["content-length"] ?? Infinity), STREAMED_BYTES_MAX);
+  meter.heldBytes = () => heldBytes;
+  meter.account.measure();
 }
 
 function proxyError(status: number, message: string): ApiResponse {
@@ -198,6 +207,8 @@ function sendBody(
   if (body.isComplete) return finishRequest(request, body.start.length === 0 ? undefined : body.start);
   request.write(body.start);
   rest.pipe(request);
+  const meter = Http1Meter.find(rest.socket);
+  rest.on("data", () => meter?.markConsumed());
   // A member may respond before it has read the whole body. The connection is of no use after that.
   request.once("response", (response) =>
     response.once("end", () => {
@@ -258,8 +269,7 @@ async function relayResponse(
   }
   outgoing.flushHeaders();
   const meter = Http1Meter.find(outgoing.req.socket);
-  const { socket } = response;
-  if (meter !== undefined) meter.heldBytes = () => response.readableLength + socket.readableLength;
+  if (meter !== undefined) meter.heldBytes = () => (outgoing.writableNeedDrain ? STREAMED_BYTES_MAX : 0);
   await new Promise<void>((resolve) => {
     response.once("close", resolve);
     // A truncated response must not look complete, so the client's connection is also destroyed.

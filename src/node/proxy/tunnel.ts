@@ -6,6 +6,7 @@ import type { Logger } from "pino";
 import { Code } from "#etcd-api/proto/rpc-error.ts";
 import { percentEncode } from "#etcd-api/server/percent-encode.ts";
 import { formatProblem } from "#lib/errors.ts";
+import { getBudgetAccount, READ_AHEAD_BYTES } from "#lib/limits/memory-budget.ts";
 import { createThrottledLog } from "#lib/log/throttled-log.ts";
 import { truncateMiddle } from "#lib/truncate.ts";
 import type { ProxiedCluster, Upstream } from "./upstream.ts";
@@ -18,6 +19,11 @@ import type { ProxiedCluster, Upstream } from "./upstream.ts";
 const WAIT = { limitMs: 3000, pauseMs: 250 };
 /** The time that the client then has to make a call, and so to hear the reason. */
 const REFUSAL_MS = 1000;
+/**
+ * Giving the reason takes an HTTP/2 session, which the memory budget cannot measure. While this many are open, other
+ * clients only see their connection close.
+ */
+const REFUSALS_MAX = 64;
 /** Clients limit the trailers to 8 KiB. */
 const MESSAGE_LENGTH_MAX = 2000;
 
@@ -32,6 +38,7 @@ export interface TunnelsOptions {
 export class Tunnels {
   readonly #options: TunnelsOptions;
   readonly #clients = new Set<Socket>();
+  readonly #refused = new Set<Socket>();
   readonly #info = createThrottledLog((fields, msg) => this.#options.logger.info(fields, msg));
 
   constructor(options: TunnelsOptions) {
@@ -41,7 +48,10 @@ export class Tunnels {
   /** Takes over an unread connection. */
   readonly take = (client: Socket): void => {
     this.#clients.add(client);
-    client.once("close", () => this.#clients.delete(client));
+    client.once("close", () => {
+      this.#clients.delete(client);
+      this.#refused.delete(client);
+    });
     client.on("error", () => client.destroy());
     void this.#forward(client);
   };
@@ -57,18 +67,32 @@ export class Tunnels {
       client.destroy();
       return;
     }
+    const unread = getBudgetAccount(client)?.addMeter(() => client.readableLength);
     const untilMs = performance.now() + WAIT.limitMs;
     while (!client.destroyed) {
-      if (performance.now() >= untilMs) return refuse(client, `proxy: ${formatProblem(cluster.explain())}`);
+      if (performance.now() >= untilMs) return this.#refuse(client);
+      unread?.update();
       const connection = await upstream.connect({
         cluster,
         candidates: cluster.endpoints.available(),
         protocol: "h2",
         onFailure: ({ url }, error) => this.#info({ url: url.text, error }, "failed to direct connection"),
       });
-      if (connection !== undefined) return splice(client, connection.socket);
+      if (connection !== undefined) {
+        unread?.close();
+        return splice(client, connection.socket);
+      }
       await sleep(WAIT.pauseMs);
     }
+  }
+
+  #refuse(client: Socket): void {
+    if (this.#refused.size >= REFUSALS_MAX) {
+      client.destroy();
+      return;
+    }
+    this.#refused.add(client);
+    refuse(client, `proxy: ${formatProblem(this.#options.cluster.explain())}`);
   }
 }
 
@@ -80,8 +104,15 @@ function splice(client: Socket, member: Socket): void {
   }
   client.once("close", () => member.destroy());
   member.once("close", () => client.destroySoon());
+  const meter = getBudgetAccount(client)?.addMeter(() => getBacklogBytes(client) + getBacklogBytes(member));
+  for (const side of [client, member]) side.on("pause", () => meter?.update());
   client.pipe(member);
   member.pipe(client);
+}
+
+/** Returns the memory that one direction of a tunnel takes, because its target does not read. */
+function getBacklogBytes(target: Socket): number {
+  return target.writableLength + (target.writableNeedDrain ? READ_AHEAD_BYTES : 0);
 }
 
 /** Fails the client's waiting calls with a reason, and then makes it reconnect. */

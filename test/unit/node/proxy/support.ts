@@ -2,6 +2,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
+import { MemoryBudget, PROXY_LIMITS } from "#lib/limits/memory-budget.ts";
 import { createLogger, silentLogger } from "#lib/log/logger.ts";
 import { Listener } from "#net/server/listener.ts";
 import { HostAndOriginPolicy } from "#node/api/http/host-and-origin.ts";
@@ -116,6 +117,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
       readMs: 0,
       writeMs: 0,
     },
+    budget: new MemoryBudget(PROXY_LIMITS, silentLogger),
     onRequest,
     onHttp2: tunnels.take,
     onRejected: () => undefined,
