@@ -60,6 +60,7 @@ export interface TestProxy {
   readonly tunnels: Tunnels;
   readonly upstream: Upstream;
   readonly endpoints: Endpoints;
+  readonly budget: MemoryBudget;
   /** Members that failed, in order. */
   readonly failed: string[];
 }
@@ -100,6 +101,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     isReadonly,
     logger: silentLogger,
   });
+  const budget = new MemoryBudget(PROXY_LIMITS, silentLogger);
   const listener = await Listener.open({
     address: { host: "127.0.0.1", port: 0 },
     namedBy: "--test",
@@ -117,7 +119,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
       readMs: 0,
       writeMs: 0,
     },
-    budget: new MemoryBudget(PROXY_LIMITS, silentLogger),
+    budget,
     onRequest,
     onHttp2: tunnels.take,
     onRejected: () => undefined,
@@ -129,7 +131,7 @@ export async function openProxy(urls: readonly string[], options: TestProxyOptio
     await listener.close(0);
   });
   const [url = ""] = listener.urls;
-  return { url, port: Number(new URL(url).port), metrics, tunnels, upstream, endpoints, failed };
+  return { url, port: Number(new URL(url).port), metrics, tunnels, upstream, endpoints, budget, failed };
 }
 
 /** Writes bytes and reads until the other side closes. */

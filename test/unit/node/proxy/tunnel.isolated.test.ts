@@ -66,6 +66,12 @@ test("without a member, a gRPC call waits, fails with the reason, and its connec
   expect(proxy.failed).toHaveLength(1);
 });
 
+test("the proxy only gives its reason to 64 gRPC clients at a time, and closes the others", async () => {
+  const { port } = await openProxy([]);
+  const received = await Promise.all(Array.from({ length: 70 }, () => exchange(port, PREFACE)));
+  expect(received.filter((bytes) => bytes !== "")).toHaveLength(64);
+});
+
 test("the proxy closes a refused connection even if its client never does", async () => {
   const { port } = await openProxy([]);
   const client = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).resume();
@@ -101,9 +107,9 @@ test("a tunnel closes the client when the member ends, and both sides when the p
   await ended;
 });
 
-test("a tunnel applies back-pressure when the member does not read", async () => {
+test("a tunnel applies back-pressure when the member does not read, and charges its client for the buffers", async () => {
   const one = await openRawMember();
-  const { port } = await openProxy([one.url]);
+  const { port, budget } = await openProxy([one.url]);
   const client = connect(port, "127.0.0.1");
   onTestFinished(() => {
     client.destroy();
@@ -135,6 +141,7 @@ test("a tunnel applies back-pressure when the member does not read", async () =>
   // The bytes that were accepted are in the kernel's socket buffers.
   expect(left).toBeGreaterThan(total / 2);
   expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * 1024 * 1024);
+  await expect.poll(() => budget.bytes).toBeGreaterThan(128 * 1024);
   let received = 0;
   const done = new Promise<void>((resolve) => {
     member.on("data", (chunk: Buffer) => {
@@ -144,4 +151,5 @@ test("a tunnel applies back-pressure when the member does not read", async () =>
   });
   member.resume();
   await done;
+  await expect.poll(() => budget.bytes).toBe(0);
 });
