@@ -85,6 +85,12 @@ export function findMismatch(own: Cluster, answer: PeerAnswer, clientUrl: string
     : `${answer.url} runs without the other members`;
 }
 
+/** Whether two members report the same cluster with the same members. */
+export function isSameView(a: Cluster, b: Cluster): boolean {
+  const listIds = ({ members }: Cluster): string => members.map(({ id }) => id).join();
+  return a.clusterId === b.clusterId && listIds(a) === listIds(b);
+}
+
 export function listVoters({ members }: Cluster): readonly Member[] {
   return members.filter(({ isLearner }) => !isLearner);
 }
@@ -112,15 +118,16 @@ function isRunning(answer: PeerAnswer): answer is RunningPeer {
   return members.some(({ peerUrls, clientUrls }) => peerUrls.length > 0 && clientUrls.length > 0);
 }
 
-/** Returns the member list that most peers with this ID report. On a tie, the list with more voters wins. */
+/** Returns the member list that most peers with this ID report. On a tie, the list that has more of these peers as voters wins. */
 function findView(answers: readonly PeerAnswer[], clusterId: bigint | undefined): Cluster | undefined {
   const views = answers
     .filter(isRunning)
     .map(({ cluster }) => cluster)
     .filter((cluster) => cluster.clusterId === clusterId);
-  const listIds = ({ members }: Cluster): string => members.map(({ id }) => id).join();
-  const count = (view: Cluster): number => views.filter((each) => listIds(each) === listIds(view)).length;
-  return views.toSorted((a, b) => count(b) - count(a) || listVoters(b).length - listVoters(a).length)[0];
+  const countReports = (view: Cluster): number => views.filter((each) => isSameView(each, view)).length;
+  const countKnown = (view: Cluster): number =>
+    listVoters(view).filter(({ peerUrls }) => answers.some(({ url }) => peerUrls.includes(url))).length;
+  return views.toSorted((a, b) => countReports(b) - countReports(a) || countKnown(b) - countKnown(a))[0];
 }
 
 /** Returns the one cluster that a majority of these peers belongs to, by their own answers or by its member list. */

@@ -9,7 +9,14 @@ import { lastingResolver } from "#lib/resolver.ts";
 import { type MemberRequestOptions, PeerUnreachableError } from "#net/client/http-client.ts";
 import type { ClusterSource } from "../bootstrap/cluster-source.ts";
 import { getMembers } from "../peer/cluster-http.ts";
-import { type Choice, chooseCluster, listPeerUrls, type PeerAnswer, type Survey } from "./choose-cluster.ts";
+import {
+  type Choice,
+  chooseCluster,
+  isSameView,
+  listPeerUrls,
+  type PeerAnswer,
+  type Survey,
+} from "./choose-cluster.ts";
 import type { KnownCluster } from "./cluster-file.ts";
 
 /** A name server that does not answer must not keep the proxy from asking its saved peers again. */
@@ -87,7 +94,7 @@ export class Peers {
       saved.push(await this.ask(url));
       const choice = chooseCluster({ ...facts, saved: listAnswers() });
       if (choice.type === "refuse") return;
-      const agreeing = saved.filter(({ cluster }) => cluster?.clusterId === choice.cluster.clusterId);
+      const agreeing = saved.filter(({ cluster }) => cluster && isSameView(cluster, choice.cluster));
       if (isMajority(agreeing.length, urls.length)) confirmed.resolve();
     });
     await Promise.race([Promise.all(all), confirmed.promise]);

@@ -97,6 +97,7 @@ test.each([
   ["refuses its founder with a learner", "a=ID/a+d b c", "refuse"],
   ["refuses its founder with a learner at a known address", "a=ID/a+b b=ID/a+b c", "refuse"],
   ["prefers a real member to its founder with learners", "a=ID/a+def b=ID/abc c", "ID/abc"],
+  ["prefers a real member to its founder with new voters", "a=ID/adef b=ID/abc c", "ID/abc"],
   ["follows it from two voters back to its founder", "a=ID/a b", "ID/a"],
   ["follows another member that is left alone", "a b=ID/b c", "ID/b"],
 ])("a proxy of a cluster that has grown from one member %s", (_title, saved, expected) => {

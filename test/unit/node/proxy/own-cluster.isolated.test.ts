@@ -203,6 +203,16 @@ test("a proxy leaves a silent member even if no member has a working health chec
   expect([...new Set(disconnected)]).toEqual([toClientUrl(1)]);
 });
 
+test("a stray member with the proxy's ID does not win because it answers before a real one", async () => {
+  run(7n, [1, 2, 3]);
+  const { listConfirmed, saved } = await open();
+  run(7n, [1, 7, 8]);
+  const real = must(network.get(toPeerUrl(3)), () => "no member");
+  network.set(toPeerUrl(3), () => new Promise((resolve) => setTimeout(() => resolve(real()), 30)));
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect([listConfirmed(), saved.at(-1)?.peerUrls]).toEqual([[2, 3], [1, 2, 3].map(toPeerUrl)]);
+});
+
 test("a proxy follows a restore on the same addresses, and logs it", async () => {
   run(7n, [1, 2, 3]);
   const { verify, saved, disconnected, countLines } = await open();
