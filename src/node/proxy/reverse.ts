@@ -97,9 +97,11 @@ export function createForward({ cluster, upstream, metrics, logger }: ReverseOpt
         return await sendBody(request, body, incoming);
       } catch (error) {
         if (signal.aborted) break;
-        upstream.closeIdle(endpoint.url);
-        // A member that has just closed an idle connection may still be healthy.
-        if (!request.reusedSocket || !STALE_CODES.has(getErrorCode(error))) {
+        // A member that has just closed an idle connection may still be healthy. So may one that has not taken a whole
+        // streamed body, which any client can bring about.
+        const isStale = request.reusedSocket && STALE_CODES.has(getErrorCode(error));
+        if (isStale || body.isComplete) upstream.closeIdle(endpoint.url);
+        if (!isStale && body.isComplete) {
           endpoint.fail(error);
           onFailure(endpoint, error);
         }

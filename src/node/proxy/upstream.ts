@@ -105,11 +105,11 @@ export class Upstream {
    */
   findIdle(endpoints: Endpoints): Pick<Connection, "endpoint"> | undefined {
     for (const endpoint of endpoints.all) {
-      if (this.#pool.hasIdle(endpoint.url)) {
-        endpoints.prefer(endpoint);
-        return { endpoint };
-      }
-      if (endpoint.problem === undefined) break;
+      const hasIdle = this.#pool.hasIdle(endpoint.url);
+      const isConfirmed = endpoint.problem === undefined;
+      if (hasIdle && isConfirmed) endpoints.prefer(endpoint);
+      if (hasIdle) return { endpoint };
+      if (isConfirmed) break;
     }
     return undefined;
   }

@@ -217,6 +217,25 @@ describe("the proxy", () => {
     expect([await put(), member.sockets.size]).toEqual(["got", 1]);
   });
 
+  test("borrows another member's idle connection while none can be verified, but stays with its own", async () => {
+    const arrived = Promise.withResolvers<ServerResponse>();
+    const other = await openMember((_incoming, outgoing) => outgoing.end("other"));
+    const own = await openMember(({ url }, outgoing) =>
+      url === "/slow" ? arrived.resolve(outgoing) : outgoing.end("own"),
+    );
+    const { url, endpoints } = await openProxy([other.url, own.url]);
+    const get = async (path: string): Promise<string> => (await fetch(url + path)).text();
+    await get("/");
+    endpoints.all = endpoints.all.toReversed();
+    await get("/");
+    for (const endpoint of endpoints.all) endpoint.mismatch = "silent";
+    const slow = get("/slow");
+    const outgoing = await arrived.promise;
+    expect(await get("/")).toBe("other");
+    outgoing.end("own");
+    expect([await slow, await get("/")]).toEqual(["own", "own"]);
+  });
+
   test("relays an error status without marking the member as failed", async () => {
     const member = await openMember((_incoming, outgoing) => outgoing.writeHead(503).end("no leader"));
     const proxy = await openProxy([member.url, await findUnusedUrl()]);

@@ -303,7 +303,7 @@ describe("with the clock stopped, the proxy", () => {
     expect(await response).toBe("got");
   });
 
-  test("gives up on a member that does not read after --proxy-write-timeout", async () => {
+  test("gives up on a request that its member does not read after --proxy-write-timeout", async () => {
     const isWriting = Promise.withResolvers<void>();
     const stalled = createServer((socket) => {
       onTestFinished(() => void socket.destroy());
@@ -319,19 +319,18 @@ describe("with the clock stopped, the proxy", () => {
     await once(stalled, "listening");
     const url = `http://127.0.0.1:${(stalled.address() as AddressInfo).port}`;
     const member = await openClusterWith(url);
-    const proxy = await start(
-      [member.url],
-      [RARELY, "--proxy-write-timeout=15000", "--proxy-failure-wait=60000"],
-    );
+    const proxy = await start([member.url], [RARELY, "--proxy-write-timeout=15000"]);
     // The body is too large for the kernel's buffers.
     const response = send(proxy, "/v2/keys/a", "v".repeat(30 * 2 ** 20));
     await isWriting.promise;
     // Each turn of the event loop moves at least 64 KiB, until those buffers are full.
     for (let turns = 0; turns < 1000; turns++) await nextTurn();
-    expect(await listEndpointsAfter(proxy, 14_999)).toContain(url);
-    // The deadline is checked in steps of a fifth.
-    expect(await listEndpointsAfter(proxy, 3001)).not.toContain(url);
+    let hasEnded = false;
+    void response.then(() => (hasEnded = true));
+    await listEndpointsAfter(proxy, 14_999);
+    expect(hasEnded).toBe(false);
+    // The deadline is checked in steps of a fifth. Any client can send a body that etcd stops reading, so the member stays.
+    expect(await listEndpointsAfter(proxy, 3001)).toContain(url);
     expect(await response).toContain("write: i/o timeout; the request may still take effect");
-    expect(await send(proxy, "/v2/keys/a", "v")).toBe("got");
   });
 });
