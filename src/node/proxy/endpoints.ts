@@ -25,6 +25,7 @@ export class Endpoint {
   failure: string | undefined;
   /** Why the member fails its health check, for as long as another one does better. */
   illness: string | undefined;
+  /** False during the failure wait, in which no request tries it. */
   isAvailable = true;
   readonly #options: EndpointsOptions;
   #timer: NodeJS.Timeout | undefined;

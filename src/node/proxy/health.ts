@@ -74,6 +74,8 @@ export class HealthChecks {
       const fields = { endpoint: endpoint.url.text, reason };
       if (reason !== undefined && endpoint.illness === undefined)
         logger.warn(fields, "not forwarding to an unhealthy member");
+      if (reason === undefined && endpoint.illness !== undefined)
+        logger.info(fields, "no longer avoiding a member");
       endpoint.illness = reason;
       if (reason !== undefined) disconnect(reason, endpoint.url);
     }
