@@ -6,16 +6,7 @@ import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { type EtcdBinaries, type Found, QUORATE } from "#test/support/lab/binaries.ts";
 import { makeAuthority } from "#test/support/lab/certificates.ts";
-import {
-  etcdctl,
-  type Member,
-  PROXY_READY,
-  startMember,
-  waitUntilHealthy,
-  waitUntilReady,
-} from "#test/support/lab/etcd.ts";
-import { eventually, observe } from "#test/support/lab/eventually.ts";
-import { callGateway } from "#test/support/lab/gateway.ts";
+import { etcdctl, type Member, PROXY_READY, startMember, waitUntilReady } from "#test/support/lab/etcd.ts";
 import type { Lab } from "#test/support/lab/lab.ts";
 import type { Program } from "#test/support/lab/program.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -43,9 +34,7 @@ export class ProxyMachine {
   readonly writer: Writer;
   readonly clusterFile: string;
   /** The arguments of `quorate`. */
-  args: readonly string[];
-  /** The flags that have nothing to do with how the proxy finds its cluster. */
-  readonly ownFlags: readonly string[];
+  readonly args: readonly string[];
   readonly #lab: Lab;
   #program: Program | undefined;
 
@@ -55,8 +44,7 @@ export class ProxyMachine {
     this.name = name;
     this.writer = writer;
     this.clusterFile = join(dataDir, "proxy/cluster");
-    this.ownFlags = [`--name=${name}`, `--data-dir=${dataDir}`, ...flags];
-    this.args = [...command, ...this.ownFlags];
+    this.args = [...command, `--name=${name}`, `--data-dir=${dataDir}`, ...flags];
   }
 
   get program(): Program {
@@ -80,13 +68,6 @@ export class ProxyMachine {
     const { body } = await this.writer.request("/v2/config/local/proxy");
     return (JSON.parse(body) as { endpoints: string[] }).endpoints;
   }
-
-  async awaitEndpoint({ clientUrl }: Member): Promise<void> {
-    await eventually(
-      `${this.name} forwards to ${clientUrl}`,
-      async () => observe(await this.listEndpoints()).includes(clientUrl) || undefined,
-    );
-  }
 }
 
 export class Site {
@@ -98,7 +79,6 @@ export class Site {
   readonly #network = `127.${randomInt(1, 255)}.${randomInt(256)}`;
   #peerTls: readonly string[] = [];
   #token = "";
-  #dnsToken = "";
   #machines = 0;
 
   private constructor(lab: Lab, etcd: EtcdBinaries, scheme: "http" | "https", service: Quorate) {
@@ -115,7 +95,7 @@ export class Site {
     if (scheme === "https") await site.#issueCertificate();
     const machines = [site.#provision(), site.#provision(), site.#provision()];
     const listed = machines.map(({ name, peerUrl }) => `member=${name}=${peerUrl}`).join("&");
-    site.#dnsToken = await service.newToken(`domain=${DOMAIN}&${listed}`);
+    await service.newToken(`domain=${DOMAIN}&${listed}`);
     site.#token = await service.newToken();
     await site.#startAll(machines, [`--discovery=${site.#token}`]);
     return site;
@@ -164,50 +144,6 @@ export class Site {
     return this.#startAll(this.members, []);
   }
 
-  /** Adds a member at a new address, and then removes this one, both in etcd and in DNS. Returns the new member. */
-  async replace(old: SiteMember): Promise<SiteMember> {
-    const machine = this.#provision();
-    const { members } = await callGateway<{ members: { ID: string; name?: string }[] }>(
-      old,
-      "cluster/member/add",
-      { peerURLs: [machine.peerUrl] },
-    );
-    // The new member fetches the list from any one peer, and exits if that peer has not applied the addition.
-    await waitUntilHealthy(this.members);
-    const list = `--initial-cluster=${formatList([...this.members, machine])}`;
-    const added = await this.#start(machine, [list, "--initial-cluster-state=existing"]);
-    await waitUntilReady([added]);
-    await callGateway(added, "cluster/member/remove", {
-      ID: members.find(({ name }) => name === old.name)?.ID,
-    });
-    await old.program.waitForExit();
-    this.members = [...this.members.filter((each) => each !== old), added];
-    await this.#changeRecords([old], [added]);
-    await waitUntilHealthy(this.members);
-    return added;
-  }
-
-  /** Takes a snapshot, destroys the members, and restores it on machines with new names and addresses. */
-  async restoreElsewhere(): Promise<void> {
-    const snapshot = join(this.#lab.dir, "snapshot.db");
-    await this.etcdctl("snapshot", "save", snapshot);
-    await this.stopMembers();
-    const old = this.members;
-    const machines = old.map(() => this.#provision());
-    for (const { name, peerUrl } of machines)
-      await this.etcdctl(
-        "snapshot",
-        "restore",
-        snapshot,
-        `--name=${name}`,
-        `--data-dir=${join(this.#lab.dir, name)}`,
-        `--initial-cluster=${formatList(machines)}`,
-        `--initial-advertise-peer-urls=${peerUrl}`,
-      );
-    await this.#startAll(machines, []);
-    await this.#changeRecords(old, machines);
-  }
-
   /** Runs etcdctl at one member, without a proxy. */
   etcdctl(...args: readonly string[]): Promise<string> {
     return etcdctl(this.#lab, this.#etcd, [this.members[0]?.clientUrl ?? ""], "3", ...args);
@@ -236,18 +172,9 @@ export class Site {
       ...bootstrap,
       ...["listen", "initial-advertise"].map((verb) => `--${verb}-peer-urls=${peerUrl}`),
       ...this.#peerTls,
-      // Otherwise etcd demands a pause of five seconds between two changes of the members.
-      "--strict-reconfig-check=false",
     ];
     const options = { name, host, clientPort: 2379, peerPort: 2380, dataDir: join(this.#lab.dir, folder) };
     return { ...(await startMember(this.#lab, this.#etcd, { ...options, flags })), ...machine };
-  }
-
-  async #changeRecords(removed: readonly Machine[], added: readonly Machine[]): Promise<void> {
-    const edit = (name: string, ...flags: readonly string[]): Promise<string> =>
-      this.#service.curl("--fail-with-body", ...flags, `${this.#dnsToken}/members/${name}`);
-    for (const { name, peerUrl } of added) await edit(name, "-XPUT", "-d", `url=${peerUrl}`);
-    for (const { name } of removed) await edit(name, "-XDELETE");
   }
 
   async #issueCertificate(): Promise<void> {
