@@ -83,9 +83,10 @@ export class Upstream {
         if (isDone) return void socket.destroy();
         isDone = true;
         clearTimeout(timer);
-        // Otherwise every request would wait for the slower member again. If the proxy has changed members in the
-        // meantime, this attempt is out of date, and must not bring it back.
-        if (inUse === cluster.endpoints.all[0]) cluster.endpoints.prefer(endpoint);
+        // A busy machine is often slower than the delay, so losing this race is no reason to leave a member. If the proxy
+        // has changed members in the meantime, this attempt is out of date, and must not bring it back.
+        if (inUse?.problem !== undefined && inUse === cluster.endpoints.all[0])
+          cluster.endpoints.prefer(endpoint);
         resolve({ endpoint, socket });
       } catch (error) {
         running--;

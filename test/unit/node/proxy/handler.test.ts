@@ -310,7 +310,7 @@ describe("the proxy", () => {
     expect(checks).toEqual([stray.url, stray.url, member.url]);
   });
 
-  test("tries another member while a check hangs, and then prefers that one", async () => {
+  test("tries another member while a check hangs, but stays with a member that was only slow", async () => {
     const silent = await openMember((_incoming, outgoing) => outgoing.end("late"));
     const member = await openMember((_incoming, outgoing) => outgoing.end("got"));
     const hanging = Promise.withResolvers<void>();
@@ -320,8 +320,8 @@ describe("the proxy", () => {
     expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
     hanging.resolve();
     await expect.poll(() => silent.sockets.size).toBe(0);
-    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("got");
     expect(silent.seen).toEqual([]);
+    expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("late");
   });
 
   test.each([
