@@ -62,18 +62,34 @@ async function startHolders(network: Network, { name, url }: Proxy, { expect }: 
   const [, id = ""] = await start("lease", "grant", "60").waitForOutput(/lease (\w+) granted/);
   const lease = start("lease", "keep-alive", id);
   const lock = start("lock", "--ttl=60", `lock-${name}`);
-  const watch = start("watch", "--rev=1", "--prefix", prefix);
+  const startWatch = (revision: number) =>
+    start("watch", `--rev=${revision}`, "-w=fields", "--prefix", prefix);
+  let watch = startWatch(1);
+  let earlier = "";
+  // This watches the key `news/1` as a library does by default, without asking for a leader.
+  const listener = start("elect", "--listen", "news");
   const [lockKey] = await lock.waitForOutput(/^lock-\S+/m);
   await Promise.all([lease.waitForOutput(/keepalived/), watch.waitForOutput(/PUT/)]);
   const startMs = Date.now();
   return {
     /** A fault lasts until this resolves, because a lease of 60 seconds would outlast a short one without a renewal. */
     awaitRenewal: () => lease.waitForOutput(/keepalived/, lease.mark()),
+    awaitNews: (text: string) => listener.waitForOutput(new RegExp(text)),
+    /**
+     * `etcdctl watch` asks its member to cancel the watch after three seconds without a leader, which is usually before the
+     * proxy leaves. Such a client has to watch again from its last revision, as it would without a proxy.
+     */
+    resumeWatchWithoutLeader(): void {
+      if (!watch.output.includes("watch was canceled (etcdserver: no leader)")) return;
+      console.info(`the member of ${name} has canceled its watch, because it had no leader`);
+      earlier += watch.output;
+      watch = startWatch(Number(earlier.match(/(?<="ModRevision" : )\d+/g)?.at(-1)) + 1);
+    },
     async expectAlive(): Promise<void> {
       await pause(Math.max(0, startMs + 65_000 - Date.now()));
       const keys = await network.listWritten(must(members[0], () => "no member"));
       const written = keys.filter((key) => key.startsWith(prefix));
-      const listEvents = () => watch.output.split("\n").filter((line) => line.startsWith(prefix));
+      const listEvents = () => (earlier + watch.output).match(/(?<=^"Key" : ")[^"]+/gm) ?? [];
       await expect.poll(() => listEvents().slice(0, written.length).toSorted()).toEqual(written);
       expect(keys).toContain(lockKey);
       const request = { ID: BigInt(`0x${id}`).toString() };
@@ -152,7 +168,10 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
       "is cut off": {
         begin: (host: Host) =>
           Promise.all(members.map((each) => each.dropFrom(each === host ? listOthers(host) : [host]))),
-        end: () => Promise.all(members.map((each) => each.acceptAll())),
+        end: async () => {
+          for (const holder of holders) holder.resumeWatchWithoutLeader();
+          await Promise.all(members.map((each) => each.acceptAll()));
+        },
       },
     };
     let victim = must(members[0], () => "no member");
@@ -173,6 +192,9 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
           await begin(host);
           await awaitRenewals();
         });
+        const news = `${fault} ${round}`;
+        await network.call(listOthers(host)[0], "kv/put", { key: btoa("news/1"), value: btoa(news) });
+        await Promise.all(holders.map((holder) => holder.awaitNews(news)));
         await end(host);
         await network.waitUntilHealthy();
         for (const [at, proxy] of proxies.tested.entries()) {
