@@ -27,6 +27,8 @@ export class Endpoint {
   illness: string | undefined;
   /** False during the failure wait, in which no request tries it. */
   isAvailable = true;
+  /** How long the last new connection took, including its check. */
+  connectMs = 0;
   readonly #options: EndpointsOptions;
   #timer: NodeJS.Timeout | undefined;
 
@@ -99,11 +101,15 @@ export class Endpoints {
     return [...confirmed, ...doubtful];
   }
 
-  /** Moves an endpoint to the front, and logs why the proxy leaves the one that was there. */
+  /**
+   * Changes to this endpoint if it works and the one in use does not. Being slower is no reason to leave a member, because
+   * on a busy machine each of them sometimes is.
+   */
   prefer(endpoint: Endpoint): void {
     const [first] = this.all;
-    if (first === undefined || first === endpoint || !this.all.includes(endpoint)) return;
-    this.#logLeaving(first, first.problem ?? `${endpoint.url.text} has accepted a connection sooner`);
+    if (first?.problem === undefined || endpoint.problem !== undefined || !this.all.includes(endpoint))
+      return;
+    this.#logLeaving(first, first.problem);
     this.all = [endpoint, ...this.all.filter((each) => each !== endpoint && each !== first), first];
   }
 

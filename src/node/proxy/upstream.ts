@@ -64,7 +64,6 @@ export class Upstream {
   connect({ cluster, candidates, protocol, onFailure }: ConnectOptions): Promise<Connection | undefined> {
     const { promise, resolve } = Promise.withResolvers<Connection | undefined>();
     const waiting = [...candidates];
-    const [inUse] = cluster.endpoints.all;
     let running = 0;
     let isDone = false;
     let timer: NodeJS.Timeout | undefined;
@@ -76,17 +75,17 @@ export class Upstream {
         return;
       }
       running++;
-      timer = setTimeout(() => void attemptNext(), ATTEMPT_DELAY_MS);
+      // A distant member needs longer every time. If it always lost, the proxy would never have a connection to reuse.
+      timer = setTimeout(() => void attemptNext(), Math.max(ATTEMPT_DELAY_MS, 2 * endpoint.connectMs));
+      const startedAtMs = performance.now();
       try {
         const socket = await this.#open(endpoint, protocol, cluster);
+        endpoint.connectMs = performance.now() - startedAtMs;
         endpoint.forgetFailure();
         if (isDone) return void socket.destroy();
         isDone = true;
         clearTimeout(timer);
-        // A busy machine is often slower than the delay, so losing this race is no reason to leave a member. If the proxy
-        // has changed members in the meantime, this attempt is out of date, and must not bring it back.
-        if (inUse?.problem !== undefined && inUse === cluster.endpoints.all[0])
-          cluster.endpoints.prefer(endpoint);
+        cluster.endpoints.prefer(endpoint);
         resolve({ endpoint, socket });
       } catch (error) {
         running--;
@@ -106,11 +105,11 @@ export class Upstream {
    */
   findIdle(endpoints: Endpoints): Pick<Connection, "endpoint"> | undefined {
     for (const endpoint of endpoints.all) {
-      const hasIdle = this.#pool.hasIdle(endpoint.url);
-      const isConfirmed = endpoint.problem === undefined;
-      if (hasIdle && isConfirmed) endpoints.prefer(endpoint);
-      if (hasIdle) return { endpoint };
-      if (isConfirmed) break;
+      if (this.#pool.hasIdle(endpoint.url)) {
+        endpoints.prefer(endpoint);
+        return { endpoint };
+      }
+      if (endpoint.problem === undefined) break;
     }
     return undefined;
   }

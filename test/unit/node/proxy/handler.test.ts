@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { request, type ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { stopClock } from "#test/support/stop-clock.ts";
 import { exchange, findUnusedUrl, openMember, openProxy, type TestProxy } from "./support.ts";
@@ -322,6 +323,23 @@ describe("the proxy", () => {
     await expect.poll(() => silent.sockets.size).toBe(0);
     expect(silent.seen).toEqual([]);
     expect(await (await fetch(`${proxy.url}/a`)).text()).toBe("late");
+  });
+
+  test("learns to wait for a member that is always slow to connect, so that it can reuse that connection", async () => {
+    const distant = await openMember((_incoming, outgoing) => outgoing.end("distant"));
+    const near = await openMember((_incoming, outgoing) => outgoing.end("near"));
+    const checks: Promise<void>[] = [];
+    const proxy = await openProxy([distant.url, near.url], {
+      verify({ url }) {
+        if (url.text === near.url) return Promise.resolve();
+        checks.push(pause(500));
+        return Promise.all(checks).then(() => undefined);
+      },
+    });
+    const get = async (): Promise<string> => (await fetch(`${proxy.url}/a`)).text();
+    expect(await get()).toBe("near");
+    await Promise.all(checks);
+    expect([await get(), await get(), checks.length]).toEqual(["distant", "distant", 2]);
   });
 
   test.each([
