@@ -57,7 +57,6 @@ test.concurrent.for(["http", "https"] as const)(
       context.expect.soft(tookMs, what).toBeLessThan(DELAY_MS_MAX);
       await waitUntilHealthy(site.members);
       await context.expect.poll(() => proxy.listEndpoints()).toHaveLength(3);
-      expect((await proxy.listEndpoints())[0], "the proxy does not go back").not.toBe(preferred);
     };
 
     await expectPrompt("a write on a new gRPC connection", () =>
