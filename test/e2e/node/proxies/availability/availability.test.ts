@@ -47,7 +47,8 @@ const formatDrop = (match: string): string =>
   `table ip cut { chain input { type filter hook input priority 0; ${match} drop; }; }`;
 
 /** Starts real etcdctl with a lease of 60 seconds, a lock and a watch through a proxy. */
-async function startHolders(network: Network, { name, url }: Proxy, { expect }: TestContext) {
+async function startHolders(network: Network, { name, url }: Proxy, context: TestContext) {
+  const { expect } = context;
   const { lab, hub, setup, members } = network;
   const start = (...args: string[]) =>
     lab.start(
@@ -90,7 +91,7 @@ async function startHolders(network: Network, { name, url }: Proxy, { expect }: 
       const keys = await network.listWritten(must(members[0], () => "no member"));
       const written = keys.filter((key) => key.startsWith(prefix));
       const listEvents = () => (earlier + watch.output).match(/(?<=^"Key" : ")[^"]+/gm) ?? [];
-      await expect.poll(() => listEvents().slice(0, written.length).toSorted()).toEqual(written);
+      await context.expect.poll(() => listEvents().slice(0, written.length).toSorted()).toEqual(written);
       expect(keys).toContain(lockKey);
       const request = { ID: BigInt(`0x${id}`).toString() };
       expect(await network.call(members[0], "lease/timetolive", request)).toMatchObject({ grantedTTL: "60" });
@@ -201,14 +202,9 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
           const left = proxy.program?.output.slice(marks[at]).match(/^.*"proxy left a member".*$/gm) ?? [];
           const entry = { endpoint: host.clientUrl, reason: expect.stringMatching(/./) };
           const now = await findMember(proxy);
-          if (hit.includes(proxy))
-            expect
-              .soft(
-                left.map((line) => JSON.parse(line)),
-                row,
-              )
-              .toMatchObject([entry]);
-          else expect.soft(now?.name, `${row}: ${proxy.name} stays`).toBe(used[at]?.name);
+          const entries = left.map((line) => JSON.parse(line) as unknown);
+          if (hit.includes(proxy)) context.expect.soft(entries, row).toMatchObject([entry]);
+          else context.expect.soft(now?.name, `${row}: ${proxy.name} stays`).toBe(used[at]?.name);
         }
         for (const proxy of hit) spared.delete(proxy);
         victim = host;
@@ -216,7 +212,7 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
     }
 
     const used = await listUsed();
-    expect.soft(used, "no proxy uses the last victim").not.toContain(victim.name);
+    expect(used, "no proxy uses the last victim").not.toContain(victim.name);
     const inHub = (command: string, ...args: string[]) =>
       network.lab.ok(command, args, { place: network.hub, env: { PATH: ADMIN_PATH } });
     await proxies.check("the name server is silent", UNDISTURBED, async () => {
@@ -285,7 +281,7 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
       restore(network, proxies, network.members),
     );
     for (const { name, program } of proxies.tested)
-      expect.soft(program?.output.includes("proxy moved to another cluster"), name).toBe(true);
+      expect(program?.output.includes("proxy moved to another cluster"), name).toBe(true);
     await proxies.check("a restore with new names", {}, async () => {
       await restore(network, proxies, await network.provision(3));
       await followAdvice(network, proxies, /token|static/);
@@ -356,7 +352,7 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
       });
       // A new HTTP/1.1 client may get one of the proxy's idle connections, but a gRPC client needs its own.
       const opened = (await proxies.listWriting(sinceMs)).filter((client) => client.endsWith("grpc/new"));
-      expect.soft(opened, row).toEqual([]);
+      expect(opened, row).toEqual([]);
       await proxies.check("that ends", FAILOVER, end);
     };
     const close = `nft '${formatDrop(`ip saddr ${CLIENT_ADDRESS} tcp dport 2380`)}'`;
