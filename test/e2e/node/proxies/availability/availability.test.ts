@@ -271,6 +271,10 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
     }
     await proxies.check("the last founder is replaced", running, replaceOldest);
     await proxies.check("all were replaced while an SRV proxy was off", {}, () => proxies.start([wasOff]));
+    // A proxy that has missed the last replacement would lose all three members that it knows.
+    const current = network.members.map(({ clientUrl }) => clientUrl).toSorted();
+    const listKnown = async (proxy: Proxy) => (await proxies.getConfig(proxy)).endpoints?.toSorted();
+    for (const proxy of proxies.tested) await context.expect.poll(() => listKnown(proxy)).toEqual(current);
     await proxies.check("two of three are replaced while the proxies are off", {}, async () => {
       await proxies.stop();
       await replaceOldest().then(replaceOldest);
