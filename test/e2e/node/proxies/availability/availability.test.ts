@@ -349,7 +349,8 @@ describe.concurrent.for(VARIANTS)("with etcd %s over %s", { timeout: 900_000 + D
     await proxies.check("start", {}, () => proxies.start());
     const checkWithoutPeers = async (row: string, begin: () => Promise<unknown>, end: typeof begin) => {
       let sinceMs = 0;
-      await proxies.check(row, { ...UNDISTURBED, clients: /kept/ }, async () => {
+      // The HTTP clients share the proxy's connections, so a request that finds them all busy waits for a check that fails.
+      await proxies.check(row, { ...FAILOVER, clients: /kept/ }, async () => {
         await begin();
         sinceMs = Date.now() + 2000;
         await pause(SETTLE_MS + REFRESH_MS);
