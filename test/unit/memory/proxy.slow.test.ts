@@ -116,13 +116,14 @@ test("a proxy survives 5,500 HTTP/2 clients that send as much as they can while 
 });
 
 test.for([
-  ["HTTP/2", HTTP2_START],
-  ["HTTP/1.1", "GET /v2/keys HTTP/1.1\r\nHost: a\r\n\r\n"],
-] as const)("a proxy survives 2,500 unread responses over %s", async ([, request], context) => {
+  ["HTTP/2", HTTP2_START, PEAK_BYTES_MAX],
+  // Node's parser copies each chunk, so a member that answers this fast leaves about 100 MB of garbage between collections.
+  ["HTTP/1.1", "GET /v2/keys HTTP/1.1\r\nHost: a\r\n\r\n", 500 * MB],
+] as const)("a proxy survives 2,500 unread responses over %s", async ([, request, bytesMax], context) => {
   const response = Buffer.concat([Buffer.from("HTTP/1.1 200 OK\r\n\r\n"), Buffer.alloc(4 * MB)]);
   const site = await openSite(context, (socket) => socket.once("data", () => socket.write(response)));
   const peakBytes = await site.attack(2500, (socket) => socket.write(request));
-  expect(peakBytes).toBeLessThan(PEAK_BYTES_MAX);
+  expect(peakBytes).toBeLessThan(bytesMax);
 });
 
 test.for(["its check", "its request"])(
