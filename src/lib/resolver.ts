@@ -145,12 +145,11 @@ async function lookUpOrRecall(
   last.running ??= refreshAnswer(last, query);
   if (last.found === undefined) return last.running;
   if (last.isFailing !== true) {
-    const late = Promise.withResolvers<void>();
-    const timer = setTimeout(() => {
-      last.isFailing = true;
-      late.resolve();
-    }, FRESH_ANSWER_MS);
-    await Promise.race([last.running, late.promise]);
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<"late">((resolve) => {
+      timer = setTimeout(resolve, FRESH_ANSWER_MS, "late");
+    });
+    if ((await Promise.race([last.running, late])) === "late") last.isFailing = true;
     clearTimeout(timer);
   }
   return last.found;
