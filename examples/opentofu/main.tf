@@ -80,7 +80,7 @@ resource "terraform_data" "members" {
 
 check "service_accepts_the_code" {
   assert {
-    condition     = !can(regex("would reject this list|older than quorate 0.7", local.warning))
+    condition     = !can(regex("would reject this list", local.warning))
     error_message = local.warning
   }
 }

@@ -111,8 +111,6 @@ export const newToken = defineCommand({
     // because other discovery services have no DNS.
     const token = key?.token ?? url.replace(/.*\//, "");
     const status = await service.status(`${server.replace(/\/+$/, "")}/${token}`).catch(() => undefined);
-    if (values.clientScheme !== "" && status?.client_scheme !== values.clientScheme)
-      printNote("warning: the service did not confirm --client-scheme, which needs quorate 0.7 or newer");
     if (status?.domain !== undefined) {
       printNote(`DNS domain: ${status.domain}`);
       if (key === undefined) printNote(status.lifetime);

@@ -70,10 +70,7 @@ export interface SignedRegistration extends Signed {
   readonly nonce: string;
   /** The nonces of the earlier disks that have held this founder's slot, up to `REPLACED_MAX`. */
   readonly replaces?: readonly string[] | undefined;
-  /**
-   * How many of the other founders this machine has just reached. Every agent sets it, but a registry from 0.5 may hold
-   * registrations without it, which nobody can sign again.
-   */
+  /** How many of the other founders this machine has just reached. Without it, the service assumes all of them. */
   readonly reached?: number | undefined;
   readonly agentPort?: number | undefined;
   readonly protection?: Protection | undefined;

@@ -239,7 +239,7 @@ export class Discovery {
     }
   }
 
-  /** Looks up the key, and not the derived token, because a key from before version 0.7 has a minted one. */
+  /** Looks up the key, and not the derived token, because the key may have created an open token. */
   async #findRepeated(request: CreateRequest, derived?: Token): Promise<CreatedOnce | undefined> {
     const hash = must(request.idempotencyHash, () => "the request has no idempotency key");
     const token = await this.#registry.findTokenByIdempotencyHash(hash);

@@ -1,8 +1,5 @@
 /** The OpenTofu module and the Ansible playbook keep a cluster's DNS in line with a list, whatever happens to the service. */
-import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
-import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
 import { previousNode, requireFound } from "#test/support/lab/binaries.ts";
 import { selectPrograms } from "#test/support/lab/matrix.ts";
 import { Quorate } from "#test/support/lab/quorate.ts";
@@ -125,35 +122,10 @@ test.concurrent.for(TOOLS)(
     await service.program.stop();
     const upgraded = await Quorate.start(lab, { place, port: 8087 });
 
-    const run = await tool.apply(code);
-    expect(readDomain(run)).toBe(domain);
-    expect(run.output).not.toContain("older than quorate");
+    expect(readDomain(await tool.apply(code))).toBe(domain);
 
     await upgraded.loseRegistry();
     expect(readDomain(await tool.apply(code))).toBe(domain);
-  },
-);
-
-test.concurrent.for(TOOLS)(
-  "the %s finds a token that was not derived from its key, and warns that it would not come back",
-  async ([, openTool], context) => {
-    const { lab, service, tool, code } = await openSite(context, openTool);
-    const domain = await service.fetchDomain(await service.newToken("member=infra0=http://10.0.1.10:2380"));
-    await service.program.stop();
-    // Before version 0.7, a key got a random token. No request can create such a token now.
-    const { idempotencyHash = "" } = deriveIdempotency(code.key, { size: 1 }).hashes;
-    const registry = new DatabaseSync(join(lab.dir, "registry/registry.db"));
-    registry
-      .prepare(
-        "UPDATE tokens SET idempotency_hash = :hash, record = json_set(record, '$.idempotencyHash', :hash)",
-      )
-      .run({ hash: idempotencyHash });
-    registry.close();
-    await service.restart("SIGTERM");
-
-    const run = await tool.apply(code);
-    expect(readDomain(run)).toBe(domain);
-    expect(run.output).toContain("older than quorate 0.7");
   },
 );
 

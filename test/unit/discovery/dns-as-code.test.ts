@@ -1,12 +1,10 @@
 /** The two requests that make a service agree with a list of members, and the operator's way to put a token back. */
 import { describe, expect, test } from "vitest";
 import type { Token } from "#discovery/rules/cluster.ts";
-import { deriveIdempotency } from "#discovery/rules/idempotency.ts";
 import { toBearerHeader } from "#discovery-api/client/http/token-service.ts";
 import type { ListChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
 import { type HarnessOptions, openHarness } from "./http/harness.ts";
-import { listMembers } from "./support/make.ts";
 import { ADMIN_KEY, writeSecretFile } from "./support/start-service.ts";
 
 const KEY = "8e0f5a1c-77b2-4c0e-9d35-0b6f1e2a4c98";
@@ -119,15 +117,6 @@ describe("/new with members and an idempotency key", () => {
     const { create } = await open();
     await create(THREE);
     expect(await create("")).toMatchObject({ status: 422, text: expect.stringContaining("lists no member") });
-  });
-
-  test("finds the random token that version 0.6 gave to the key, and warns that it would not return", async () => {
-    const { create, discovery } = await open();
-    const request = { size: 3, members: listMembers(1, 2, 3) };
-    const { token } = await discovery.create({ ...request, ...deriveIdempotency(KEY, request).hashes });
-    const { text, warning } = await create(list("m1=1 m2=2 m3=9"));
-    expect(text.slice(-32)).toBe(token);
-    expect(warning).toContain("older than quorate 0.7");
   });
 });
 
@@ -323,12 +312,6 @@ describe("PUT /admin/tokens/TOKEN", () => {
     const domain = `${toHashedLabel("5".repeat(32))}.zone.test`;
     expect(await readStatus(LOST)).toMatchObject({ kind: "dns", size: 3, domain, client_scheme: "https" });
     expect((await replace(LOST, list("a=1 b=2 c=9"), ownerKey)).status).toBe(200);
-  });
-
-  test("keeps a member called client, which later edits then accept", async () => {
-    const { restore, apply } = await open();
-    expect((await restore(LOST, list("client=1 b=2"))).status).toBe(201);
-    expect(summarize(await apply(LOST, list("client=9 b=2")))).toEqual(["client moved"]);
   });
 
   test.for([

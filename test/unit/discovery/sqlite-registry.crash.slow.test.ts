@@ -19,7 +19,6 @@ import { createFolderStorage } from "#test/support/folder-storage.ts";
 import { SEED } from "#test/support/seed.ts";
 import { createTemporaryFolder } from "#test/support/temporary-folder.ts";
 import { ETCD, SQLITE } from "./support/crashable-store.ts";
-import { DUMPED_TOKEN, writeDumpedRegistry } from "./support/dumped-registry.ts";
 import { NOW, rules } from "./support/make.ts";
 import { newNumberedCluster, save } from "./support/numbered.ts";
 import { crashDuringCopy, crashDuringExpiry } from "./support/registry-crashes.ts";
@@ -187,42 +186,33 @@ test("every token can be found after a crash at any step of creating, deleting a
   await store.close();
 });
 
-test.for([0, 20])(
-  "a registry of format %i has its old or its new schema, and all its members, after a crash at any step of the first start",
-  async (format) => {
-    const create = (): string => {
-      const folder = createTemporaryFolder();
-      if (format > 0) writeDumpedRegistry(getRegistryPath(folder), "PRAGMA journal_mode = WAL");
-      return folder;
-    };
-    const readSchema = (folder: string): unknown[] => {
-      if (!existsSync(getRegistryPath(folder))) return [0];
-      const db = new Database(getRegistryPath(folder));
-      const schema = db.prepare("SELECT sql FROM sqlite_schema ORDER BY name").pluck().all();
-      const version = db.pragma("user_version", { simple: true });
-      db.close();
-      return [version, ...schema];
-    };
-    const folder = create();
-    const migrated = create();
-    await (await openSqliteRegistry(getRegistryPath(migrated))).close();
-    const schemas = [readSchema(folder), readSchema(migrated)];
+test("a new registry has no schema or all of it, after a crash at any step of the first start", async () => {
+  const readSchema = (folder: string): unknown[] => {
+    if (!existsSync(getRegistryPath(folder))) return [0];
+    const db = new Database(getRegistryPath(folder));
+    const schema = db.prepare("SELECT sql FROM sqlite_schema ORDER BY name").pluck().all();
+    const version = db.pragma("user_version", { simple: true });
+    db.close();
+    return [version, ...schema];
+  };
+  const folder = createTemporaryFolder();
+  const migrated = createTemporaryFolder();
+  await (await openSqliteRegistry(getRegistryPath(migrated))).close();
+  const schemas = [readSchema(folder), readSchema(migrated)];
 
-    await crashAtEveryStep({
-      storage: createFolderStorage(folder),
-      model: () => [format === 0 ? [] : ["m1"]],
-      run: async () => (await openSqliteRegistry(getRegistryPath(folder))).close(),
-      crashed: {
-        "a restart": async (copy) => {
-          // The previous version of quorate must still be able to start, until the migration is complete.
-          expect(schemas).toContainEqual(readSchema(copy));
-          const store = await openSqliteRegistry(getRegistryPath(copy));
-          const state = store.load(DUMPED_TOKEN);
-          await store.close();
-          expect(readSchema(copy)).toEqual(schemas[1]);
-          return isCluster(state) ? state.members.map(({ name }) => name) : [];
-        },
+  await crashAtEveryStep({
+    storage: createFolderStorage(folder),
+    model: () => [[]],
+    run: async () => (await openSqliteRegistry(getRegistryPath(folder))).close(),
+    crashed: {
+      "a restart": async (copy) => {
+        expect(schemas).toContainEqual(readSchema(copy));
+        const store = await openSqliteRegistry(getRegistryPath(copy));
+        const { states } = await store.scan(undefined);
+        await store.close();
+        expect(readSchema(copy)).toEqual(schemas[1]);
+        return states.map(({ token }) => token);
       },
-    });
-  },
-);
+    },
+  });
+});

@@ -17,7 +17,6 @@ import { readServeOptions } from "#discovery/config/serve-flags.ts";
 import { formatZoneFile } from "#discovery/dns/zone-file.ts";
 import { createApp } from "#discovery/http/app.ts";
 import type { App } from "#discovery/http/context.ts";
-import type { Registry } from "#discovery/registry/registry.ts";
 import type { SqliteRegistry } from "#discovery/registry/sqlite/sqlite-registry.ts";
 import { isSealed, listRegisteredVoters, type Token } from "#discovery/rules/cluster.ts";
 import { computeDiscoveryMemberId } from "#discovery/rules/member-id.ts";
@@ -41,7 +40,6 @@ import { createLogger } from "#lib/log/logger.ts";
 import { Random } from "#test/sim/random.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { BASE_URL, HOUR_MS, listMembers, NOW } from "#test/unit/discovery/support/make.ts";
-import { storeOldToken } from "#test/unit/discovery/support/old-tokens.ts";
 
 const TOKENS = 60;
 const BATCHES_PER_TOKEN = 5;
@@ -85,7 +83,7 @@ export async function fuzzTokens(seed: number): Promise<number> {
   try {
     const service = createService(discovery, logger);
     for (let n = 0; n < TOKENS; n++) {
-      const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random, registry, mintToken);
+      const name = random.chance(300) ? CUSTOM_NAME : await createToken(service, random);
       const created = await discovery.tokens.find(v3NameToToken(name));
       const isEditable = created.type === "live" && created.cluster.kind === "dns";
       for (let batch = 0; batch < BATCHES_PER_TOKEN; batch++) {
@@ -139,20 +137,11 @@ function createService(discovery: Discovery, logger: Logger): Service {
   return { discovery, app: createApp(services), kv: new RegistryKv(services) };
 }
 
-/** Creates an open token or a DNS token, or stores a token in which version 0.5 listed founders. */
-async function createToken(
-  { discovery }: Service,
-  random: Random,
-  registry: Registry,
-  mintToken: () => Token,
-): Promise<string> {
+/** Creates an open token or a DNS token. */
+async function createToken({ discovery }: Service, random: Random): Promise<string> {
   const size = random.between(1, 3);
-  if (random.chance(400)) return (await discovery.create({ size })).token;
-  if (random.chance(300))
-    return (await discovery.create({ size, members: listMembers(1, 2, 3).slice(0, size) })).token;
-  const members = PEER_URLS.slice(0, random.between(1, 2)).map((peerUrl, n) => ({ name: `m${n}`, peerUrl }));
-  const wanted = { size: members.length + random.below(3), members };
-  return (await storeOldToken(registry, wanted, mintToken())).token;
+  const members = random.chance(200) ? listMembers(1, 2, 3).slice(0, size) : [];
+  return (await discovery.create({ size, members })).token;
 }
 
 function drawMemberValue(random: Random, peerUrl: string): string {

@@ -49,7 +49,7 @@ Name an etcd cluster by its client URLs, separated by commas, or as \`srv://DOMA
 Stop the service first. Waiting members continue when it returns at the same URL.
 The target becomes usable only after it is verified. If a copy is interrupted, repeat it.
 The admin key, ACME account key and certificate in a backup are restored too.
-An SQLite source needs its own size in free space in \`TMPDIR\`, or five times that if it has an older format.
+An SQLite source needs its own size in free space in \`TMPDIR\`.
 To copy between etcd clusters with different credentials, go through a directory.
 
 A backup lacks the DNS tokens and edits that are newer, and their clusters lose their quorum without

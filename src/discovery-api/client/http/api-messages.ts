@@ -99,7 +99,7 @@ export function parseEditResponse<T>(
     );
   if (status >= 500 || (status >= 400 && result === undefined)) throw toServiceError(response);
   throw new RefusedError("not_a_service", `${server} cannot edit this token (status ${status})`, {
-    advice: "check that it is a DNS token, and that the service runs quorate 0.7 or newer",
+    advice: "check that it is a DNS token, and that the service is quorate",
   });
 }
 
@@ -113,10 +113,10 @@ export function parseZoneFile(response: HttpResponse): string {
       .every((line) => ZONE_FILE_LINE.test(line))
   )
     return body;
-  // An older service ignores the parameter, and responds with etcd's JSON.
+  // Another discovery service ignores the parameter, and responds with etcd's JSON.
   if (status >= 500 || (status >= 400 && parseJsonObject(body) === undefined))
     throw toServiceError(response, undefined, status === 404 ? "token_unknown" : undefined);
   throw new RefusedError("not_a_service", `the service sent no DNS records (status ${status})`, {
-    advice: "check the URL, and that the service runs quorate 0.7 or newer",
+    advice: "check the URL, and that the service is quorate",
   });
 }

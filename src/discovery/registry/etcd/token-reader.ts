@@ -167,7 +167,7 @@ export class EtcdTokenReader {
   }
 }
 
-/** Whether the key exists, but its value is damaged or has a newer format. */
+/** Whether the key exists, but its value is damaged or has another format. */
 export function isUnreadable({ modRevision, entry }: TokenVersion): boolean {
   return modRevision !== 0 && entry === undefined;
 }

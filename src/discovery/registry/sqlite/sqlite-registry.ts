@@ -80,7 +80,7 @@ export async function openSqliteRegistry(
 ): Promise<SqliteRegistry> {
   let db: Database.Database | undefined;
   try {
-    db = await openRegistryFile(path, logger);
+    db = openRegistryFile(path, logger);
     const registry = new SqliteRegistry(db, logger.child({ caller: "discovery/registry" }), cacheBytes);
     await registry.checkWritable();
     return registry;

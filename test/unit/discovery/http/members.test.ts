@@ -3,13 +3,12 @@
 import { describe, expect, test } from "vitest";
 import { Responder } from "#discovery/dns/responder.ts";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { editMemberList, requireEditable } from "#discovery/rules/dns-token.ts";
+import { editMemberList } from "#discovery/rules/dns-token.ts";
 import { TokenClient } from "#discovery-api/client/token-client.ts";
 import type { MemberChange, TokenStatus } from "#discovery-api/messages/token-status.ts";
 import { toHashedLabel } from "#discovery-api/signed/token-domain.ts";
 import { NO_TLS } from "#net/pki/tls.ts";
-import { newCluster, newDnsCluster, rules } from "../support/make.ts";
-import { withOldFounders } from "../support/old-tokens.ts";
+import { newDnsCluster, rules } from "../support/make.ts";
 import { buildDiscoveryConfig, utf8, V3TestClient } from "../v3/client.ts";
 import { form, type HarnessOptions, openHarness, readRejection } from "./harness.ts";
 import { openServer } from "./socket.ts";
@@ -290,31 +289,5 @@ describe("etcd's discovery protocols", () => {
       code: "refused_by_service",
     });
     await expect(read("0".repeat(32))).rejects.toMatchObject({ code: "token_unknown" });
-  });
-});
-
-describe("a token of version 0.5", () => {
-  const founder = { id: "8e9e05c5", name: "my_node", peerUrl: "http://10.0.0.1:2380" };
-  const old = withOldFounders(newCluster(1), [founder]);
-  const edit = (cluster: TokenCluster, name: string, peerUrl: string): TokenCluster =>
-    editMemberList(rules(), requireEditable(cluster), { name, peerUrl }).cluster;
-
-  test("keeps a moved member's host name, and gives it to no other member", async () => {
-    const { listRecords } = await openToken();
-    const edited = edit(edit(old, "my_node", "http://10.0.0.9:2380"), "b", "http://10.0.0.2:2380");
-    expect(listRecords(edited)).toEqual([
-      "SRV 30 8e9e05c5.D:2380 b.D:2380",
-      "8e9e05c5.D 30 10.0.0.9",
-      "b.D 30 10.0.0.2",
-      "client.D 30 10.0.0.9,10.0.0.2",
-    ]);
-    expect(() => edit(old, "8E9E05C5", "http://10.0.0.3:2380")).toThrow('taken by member "my_node"');
-  });
-
-  test.for<[string, TokenCluster]>([
-    ["lists only some members", withOldFounders(newCluster(3), [founder])],
-    ["has a founder that registered", withOldFounders(newCluster(1), [{ ...founder, from: "10.0.0.1" }])],
-  ])("stays open if it %s", ([, cluster]) => {
-    expect(() => edit(cluster, "b", "http://10.0.0.2:2380")).toThrow("an open token");
   });
 });

@@ -1,8 +1,6 @@
 /** A token's status as JSON (`?status`), and its DNS name (`?domain`). */
 import { expect, test } from "vitest";
 import type { TokenStatus } from "#discovery-api/messages/token-status.ts";
-import { listMembers } from "../support/make.ts";
-import { storeOldToken } from "../support/old-tokens.ts";
 import { fakeConnection, type HarnessOptions, openHarness } from "./harness.ts";
 
 const ACCEPT = { headers: { Accept: "application/vnd.quorate+json" } };
@@ -86,20 +84,6 @@ test("the status is served only for ?status or its Accept type, so etcd never ge
   expect(await type("")).toBe("application/json");
   expect(await type("", "*/*")).toBe("application/json");
   expect(await type("/_config/size?status")).toBe("application/json");
-});
-
-test("a founder that version 0.5 listed counts as registered, but not as waiting", async () => {
-  const { app, registry } = await openHarness({ allowedDomains: ["example.com"] });
-  const { token } = await storeOldToken(registry, {
-    size: 3,
-    members: listMembers(1),
-    settings: { domain: "e.example.com" },
-  });
-  const status = (await (await app.request(`/${token}?status`)).json()) as TokenStatus;
-  expect(status).toMatchObject({ kind: "open", members: [{ unconfirmed: true }] });
-  expect(status).toMatchObject({ registered: 1, missing: 2, waiting: [], domain: "e.example.com" });
-  expect(status.members[0]).not.toHaveProperty("from");
-  expect(status).not.toHaveProperty("expires_at");
 });
 
 test.for(["*/*", "text/html"])("?domain is one line of plain text for Accept: %s", async (Accept) => {

@@ -24,13 +24,11 @@ import {
   getNodeUrl,
   HOUR_MS,
   listClusters,
-  listMembers,
   NOW,
   request,
   rules,
   TOKEN,
 } from "../support/make.ts";
-import { storeOldToken } from "../support/old-tokens.ts";
 
 const CUSTOM = "discovery/a" as Token;
 let minted = 0;
@@ -122,7 +120,7 @@ describe("reading the registry", () => {
 
   test("in current mode includes every acknowledged change, and the next event has a higher index", async () => {
     const { registry, peer } = await open();
-    const { token } = await storeOldToken(registry, { size: 2, members: listMembers(99) });
+    const { token } = await mint(registry, { size: 2 });
     for (const n of range(3)) {
       const before = await peer.read(token, "current");
       const { result, index } = await register(registry, token, n);

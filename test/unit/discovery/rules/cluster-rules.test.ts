@@ -17,7 +17,6 @@ import {
   markResponseLost,
   registerMember,
   rejectMissingToken,
-  requireOpen,
   toTombstoneAt,
   VALUES_LENGTH_MAX,
 } from "#discovery/rules/cluster-rules.ts";
@@ -44,7 +43,6 @@ import {
   TOKEN,
   withRegistrations,
 } from "../support/make.ts";
-import { withOldFounders } from "../support/old-tokens.ts";
 
 function register(cluster: OpenCluster, next: RegisterRequest) {
   return registerMember(cluster, next, { now: NOW, nextIndex: getNextIndex(cluster) });
@@ -181,25 +179,6 @@ describe("the members of a new DNS token", () => {
     const error = catchRejection(() => newDnsCluster(members, { settings: { domain } }));
     expect(error.code).toBe("bad_member");
     expect(error.message).toContain('"infra_0" cannot be part of a host name');
-  });
-});
-
-describe("a founder that version 0.5 listed in an open token", () => {
-  const waiting = requireOpen(withOldFounders(newCluster(2), listMembers(1)));
-
-  test("can register once, even after the token is complete", () => {
-    // A watch for a listed founder's key confirms nothing until that founder has registered.
-    const cluster = confirmAll(withRegistrations(waiting, request(2)));
-    expect(isSealed(cluster)).toBe(true);
-    const first = register(cluster, request(1));
-    expect(first).toMatchObject({ created: false, rank: 0, role: "member" });
-    expect(first.member).toMatchObject({ answered: false, from: getNodeAddress(1), createdIndex: 3 });
-    expect(catchRejection(() => register(confirmAll(first.cluster), request(1))).code).toBe("member_exists");
-  });
-
-  test("limits all founders to v2", () => {
-    for (const n of [1, 2])
-      expect(catchRejection(() => register(waiting, requestV3(n))).code).toBe("protocol_mismatch");
   });
 });
 
@@ -583,11 +562,6 @@ describe("mixing v2 and v3 discovery", () => {
   test("accepts a proxy with the other protocol", () => {
     const cluster = withRegistrations(newCluster(1), v3(1));
     expect(register(cluster, request(2))).toMatchObject({ created: true, role: "proxy" });
-  });
-
-  test("does not let a v3 member take the ID under which version 0.5 listed a founder", () => {
-    const cluster = requireOpen(withOldFounders(newCluster(2), listMembers(1)));
-    expect(catchRejection(() => register(cluster, v3(2, { id: getNodeId(1) }))).code).toBe("member_exists");
   });
 
   test("does not allow a v3 member to be deleted", () => {

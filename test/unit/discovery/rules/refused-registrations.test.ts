@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from "vitest";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import {
   listOpenRefusals,
   toRefusedRegistration,
@@ -14,14 +13,12 @@ import { fakeConnection, readRejection } from "../http/harness.ts";
 import { openServer } from "../http/socket.ts";
 import {
   awaitRejection,
-  listMembers,
   NOW,
   newCluster,
   newCompleteCluster,
   request,
   withRegistrations,
 } from "../support/make.ts";
-import { withOldFounders } from "../support/old-tokens.ts";
 import { V3TestClient } from "../v3/client.ts";
 
 test("the status lists rejected registrations of both protocols", async () => {
@@ -98,10 +95,4 @@ test("a member's latest refusal stays open until it registers, or the cluster co
   expect(
     listOpenRefusals({ ...waiting, kind: "signed", signed: { registrations: [], reportedAt: NOW + 1 } }),
   ).toEqual([]);
-});
-
-test("refusals stay open until a founder that version 0.5 listed has registered", () => {
-  const cluster = withRegistrations(requireOpen(withOldFounders(newCluster(2), listMembers(1))), request(3));
-  const refusals = [refusedAt(-1, "m2")];
-  expect(listOpenRefusals({ ...cluster, refusals })).toEqual(refusals);
 });

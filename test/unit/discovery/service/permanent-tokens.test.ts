@@ -1,18 +1,15 @@
 /** Tokens with a member list or a domain last until they are deleted, so their number is limited instead. */
 import { expect, onTestFinished, test } from "vitest";
 import type { Token, TokenCluster } from "#discovery/rules/cluster.ts";
-import { requireOpen } from "#discovery/rules/cluster-rules.ts";
 import { parseNetworks } from "#discovery/rules/purge.ts";
 import type { CreateRequest } from "#discovery/rules/requests.ts";
 import type { DiscoveryOptions } from "#discovery/service/discovery-options.ts";
 import { createDiscovery } from "#discovery/service/service.ts";
 import { TokenKey } from "#discovery-api/signed/token-key.ts";
 import { verifyMessage } from "#discovery-api/signed/verify-message.ts";
-import { must } from "#lib/assert.ts";
 import { getErrorCode } from "#lib/errors.ts";
 import { openTestRegistry } from "#test/support/test-store.ts";
 import { awaitRejection, buildLongValue, HOUR_MS, listMembers, NOW, request } from "../support/make.ts";
-import { storeOldToken } from "../support/old-tokens.ts";
 import { descriptor } from "../support/signed-messages.ts";
 import { createTemporaryFolder } from "../support/temporary-folder.ts";
 
@@ -36,32 +33,27 @@ async function open(options: Partial<DiscoveryOptions> = {}, folder = createTemp
     folder,
     create: (from: string, more: Partial<CreateRequest> = LISTED) =>
       discovery.create({ size: 3, caller: { from }, ...more }),
-    /** Stores an open token in which version 0.5 listed the first of three founders. */
-    storeOld: (from: string) =>
-      storeOldToken(registry, { size: 3, caller: { from }, members: listMembers(1) }),
+    createWithDomain: (from: string) =>
+      discovery.create({ size: 3, caller: { from }, settings: { domain: "open.example.com" } }),
     isLive: async ({ token }: TokenCluster) => (await discovery.tokens.find(token)).type === "live",
   };
 }
 
-const getFirstMember = (cluster: TokenCluster) =>
-  must(requireOpen(cluster).members[0], () => "the token has no member");
-
-test("a token with listed members outlives the others, even after those members were deleted", async () => {
-  const { discovery, clock, create, storeOld, isLive } = await open();
+test("a token with listed members or a domain outlives the others", async () => {
+  const { discovery, clock, create, createWithDomain, isLive } = await open();
   const ordinary = await create("192.0.2.1", {});
   const listed = await create("192.0.2.1");
-  const emptied = await storeOld("192.0.2.1");
-  await discovery.deleteMember(emptied.token, getFirstMember(emptied).id);
+  const named = await createWithDomain("192.0.2.1");
   clock.now += 400 * DAY_MS;
   await discovery.collectExpired();
-  expect(await Promise.all([ordinary, listed, emptied].map(isLive))).toEqual([false, true, true]);
+  expect(await Promise.all([ordinary, listed, named].map(isLive))).toEqual([false, true, true]);
 });
 
 test("eviction and a purge keep the permanent tokens of the heaviest network", async () => {
-  const { discovery, clock, create, storeOld, isLive } = await open({ storageBytesMax: 2 * MIB });
+  const { discovery, clock, create, createWithDomain, isLive } = await open({ storageBytesMax: 2 * MIB });
   const heavy = "198.51.0.1";
   const listed = await create(heavy);
-  const booted = await storeOld(heavy);
+  const booted = await createWithDomain(heavy);
   for (const n of [1, 2, 3]) await discovery.register(request(n, { token: booted.token }));
   const others: TokenCluster[] = [];
   for (let network = 0; network < 16; network++) {
@@ -112,8 +104,8 @@ test("the limit still holds after a restart, and does not apply on a trusted net
 });
 
 test("permanent tokens from many networks leave room for other tokens, and their founders still register", async () => {
-  const { discovery, usage, create, storeOld } = await open({ storageBytesMax: MIB });
-  const first = await storeOld("192.0.2.1");
+  const { discovery, usage, create, createWithDomain } = await open({ storageBytesMax: MIB });
+  const first = await createWithDomain("192.0.2.1");
   let network = 0;
   while ((await getOutcome(create(`198.51.${network++}.1`))) === "ok");
   expect((await awaitRejection(create("203.0.113.1"))).message).toContain(
@@ -121,8 +113,7 @@ test("permanent tokens from many networks leave room for other tokens, and their
   );
   expect(usage.sums.total.baseBytes).toBeLessThanOrEqual(MIB / 4);
   await create("203.0.113.1", {});
-  await discovery.register(request(1, { token: first.token, id: getFirstMember(first).id }));
-  for (const n of [2, 3]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
+  for (const n of [1, 2, 3]) await discovery.register(request(n, { token: first.token, discoveryUrls: [] }));
   // Huge proxies would make the permanent tokens grow beyond their quarter.
   await expect(
     discovery.register(request(4, { token: first.token, value: buildLongValue(4) })),
@@ -156,22 +147,4 @@ test("the limit applies to new tokens while the old ones are still being counted
   const { create } = await open({ permanentTokensMax: 1 }, before.folder);
   await create("192.0.2.1");
   expect(await getOutcome(create("192.0.2.1"))).toBe("permanent_limit");
-});
-
-test("a founder that version 0.5 listed has the time at which it registered, also after a restart", async () => {
-  const before = await open();
-  const created = await before.storeOld("192.0.2.1");
-  before.clock.now += 2 * DAY_MS;
-  const registration = request(1, { token: created.token, id: getFirstMember(created).id });
-  expect(await before.discovery.register(registration)).toMatchObject({
-    created: false,
-    rank: 0,
-    member: { from: registration.from, answered: false },
-  });
-  before.clock.now += HOUR_MS;
-  await before.discovery.register(registration);
-  await before.discovery.close();
-  expect(await (await open({}, before.folder)).discovery.tokens.find(created.token)).toMatchObject({
-    cluster: { members: [{ registeredAt: NOW + 2 * DAY_MS }] },
-  });
 });

@@ -57,7 +57,6 @@ function buildRecords(n: 1 | 2): FullRecords {
     discoveryUrl: `http://host${n}.test/${TOKEN}`,
     answered: isFirst,
     connection: `connection-${n}`,
-    isReserved: true,
   } as const;
   const founding = { size: n, members: [member], sealedIndex: 6 + n, expiresAt: time + HOUR_MS } as const;
 
@@ -69,7 +68,7 @@ function buildRecords(n: 1 | 2): FullRecords {
       isCustom: !isFirst,
       removed: [{ id: `b${n}` as MemberId, createdIndex: 2 + n, removedIndex: 4 + n, from }],
     },
-    dns: { kind: "dns", ...common, members: [{ name, peerUrl, hostLabel: `host${n}` }] },
+    dns: { kind: "dns", ...common, members: [{ name, peerUrl }] },
     signed: {
       kind: "signed",
       ...common,

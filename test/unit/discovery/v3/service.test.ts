@@ -27,8 +27,7 @@ import {
 } from "#test/unit/etcd-api/server/support/frames.ts";
 import { RawClient } from "#test/unit/etcd-api/server/support/raw-client.ts";
 import { openServer, type ServerHarness } from "../http/socket.ts";
-import { BASE_URL, getNodeId, getNodeUrl, listMembers, request } from "../support/make.ts";
-import { storeOldToken } from "../support/old-tokens.ts";
+import { getNodeUrl, request } from "../support/make.ts";
 import { utf8, V3TestClient, type WatchStream } from "./client.ts";
 
 interface V3Harness extends ServerHarness {
@@ -286,15 +285,6 @@ describe("with v2 and v3 on one token,", () => {
     expect(formatPairs(other, (await other.client.range(members(other))).kvs)).toEqual([
       `members/${computeDiscoveryMemberId([getPeerUrl(1)], other.token)}=v1=${getPeerUrl(1)}@3`,
     ]);
-  });
-
-  test("a founder that version 0.5 listed can only use v2", async () => {
-    const { client, registry, put } = await openV3Harness();
-    const { token } = await storeOldToken(registry, { size: 2, members: listMembers(1) });
-    const key = `/_etcd/registry/${token}/members/${computeDiscoveryMemberId([getNodeUrl(1)], token)}`;
-    const value = `m1=${getNodeUrl(1)}`;
-    expect(await client.catchStatus(client.put(key, value))).toContain("used a discovery URL (v2)");
-    expect((await put(`${BASE_URL}/${token}/${getNodeId(1)}`, value)).ok).toBe(true);
   });
 
   test("a v3 member cannot be deleted through v2", async () => {

@@ -10,7 +10,7 @@ import {
   listStartMethods,
   type StartCommand,
 } from "#discovery/http/browser/start-commands.ts";
-import type { MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
+import type { DnsMember, MemberId, TokenCluster } from "#discovery/rules/cluster.ts";
 import {
   BASE_URL,
   newCluster,
@@ -19,7 +19,6 @@ import {
   TOKEN,
   withRegistrations,
 } from "#test/unit/discovery/support/make.ts";
-import { withOldFounders } from "#test/unit/discovery/support/old-tokens.ts";
 
 const context = {
   defaultClientPort: 2379,
@@ -144,11 +143,17 @@ test("each member of a DNS token has its own command, which uses its DNS name fo
   expect(byNode?.commands[1]?.text).toContain("--initial-advertise-peer-urls 'http://[fd00::2]:7001'");
 });
 
+/** The service only accepts host labels as names, but the commands do not rely on that. */
+const withAnyNames = (members: readonly DnsMember[]): TokenCluster => ({
+  ...newDnsCluster([{ name: "m", peerUrl: "http://10.0.0.1:2380" }]),
+  members,
+});
+
 test("member names and discovery URLs are shell-quoted in the commands", () => {
   const members = [{ name: "it's $(reboot)", peerUrl: "http://10.0.0.1:2380" }];
   const discoveryUrl = `${BASE_URL}/v2/keys/discovery/$(reboot)`;
   const [offer] = startCommands(newCluster(3), { ...context, discoveryUrl });
-  const [byDns] = startCommands(withOldFounders(newCluster(1), members), local, "DNS SRV");
+  const [byDns] = startCommands(withAnyNames(members), local, "DNS SRV");
   expect(byDns?.commands[0]?.text).toContain(String.raw`etcd --name 'it'\''s $(reboot)' `);
   expect(offer?.commands[0]?.text).toContain(`--discovery '${discoveryUrl}' `);
 });
@@ -235,7 +240,7 @@ test.each([
   expect(chooseNameServer({ ...context, base, dnsAddress: { host, port } })).toEqual(expected);
 });
 
-test("a shell passes any name from version 0.5 and any discovery URL to the program unchanged", () => {
+test("a shell passes any stored name and any discovery URL to the program unchanged", () => {
   const unit = constantFrom(..."a'\"\\$(){}`;&|<>*?~!# ".split(""), "$(echo x)", "../");
   const hostile = string({ unit, minLength: 1, maxLength: 12 });
   const readArguments = (offers: readonly StartCommand[]): string => {
@@ -248,7 +253,7 @@ test("a shell passes any name from version 0.5 and any discovery URL to the prog
   const places = constantFrom(["127.0.0.1", "This machine"], ["10.0.0.1", "Several machines"]);
   assert(
     property(hostile, hostile, places, (name, query, [host, method]) => {
-      const listed = withOldFounders(newCluster(1), [{ name, peerUrl: `http://${host}:2380` }]);
+      const listed = withAnyNames([{ name, peerUrl: `http://${host}:2380` }]);
       expect(readArguments(startCommands(listed, local, "DNS SRV"))).toContain(
         `--name\n${name}\n--discovery-srv\n`,
       );
@@ -275,7 +280,7 @@ test("each member on this machine gets one plain command, with a data directory 
   --listen-client-urls http://127.0.0.1:PORT`,
   );
   const members = ["../a", "__/a"].map((name, at) => ({ name, peerUrl: `http://127.0.0.1:1${at}380` }));
-  const cluster = withOldFounders(newCluster(2), members);
+  const cluster = withAnyNames(members);
   const other = { ...cluster, token: `${TOKEN}0` as TokenCluster["token"] };
   const folders = [cluster, other].flatMap(
     (each) => localText(each, "DNS SRV").match(/quorate-demo\/[\w-]+ /g) ?? [],

@@ -11,8 +11,14 @@ import { getErrorCode } from "#lib/errors.ts";
 import { Deployment, type FrontEnd, LAYOUT } from "#test/sim/registry/deployment.ts";
 import type { CallPlan } from "#test/sim/registry/machine.ts";
 import { listWrites } from "#test/sim/registry/memory-etcd.ts";
-import { buildLongValue, HOUR_MS, listClusters, request, TOKEN } from "#test/unit/discovery/support/make.ts";
-import { OLD_CLUSTER } from "#test/unit/discovery/support/old-records.ts";
+import {
+  buildLongValue,
+  HOUR_MS,
+  listClusters,
+  newCluster,
+  request,
+  TOKEN,
+} from "#test/unit/discovery/support/make.ts";
 import { getTokenDomain } from "#test/unit/discovery/support/token-label.ts";
 
 const YEAR_MS = 365 * 24 * HOUR_MS;
@@ -390,18 +396,17 @@ describe("in housekeeping,", () => {
 });
 
 test(
-  "a token of version 0.2 counts as damaged, and stays unchanged",
+  "an entry from before version 0.7 fails only its own token, and stays unchanged",
   inSimulatedTime(async (_a, _b, site) => {
     const { etcd, time } = site;
-    const value = JSON.stringify({ format: 1, index: 3, writes: [], state: OLD_CLUSTER });
-    etcd.write({ type: "put", key: LAYOUT.tokens.key + TOKEN, value });
+    const value = JSON.stringify({ format: 1, index: 3, writes: [], state: newCluster(3) });
+    etcd.write({ type: "put", key: LAYOUT.tokenKey(TOKEN), value });
     const before = etcd.range(LAYOUT.tokens).pairs;
     const frontEnd = await site.start();
     await time.sleep(5000);
     expect(() => frontEnd.registry.checkReady()).not.toThrow();
     expect(await listClusters(frontEnd.registry)).toEqual([]);
-    // That version did not hash a token's key, so only a scan comes across the record.
-    expect(await getOutcome(join(frontEnd, TOKEN, 1))).toBe("token_unknown");
+    expect(await getOutcome(join(frontEnd, TOKEN, 1))).toBe("record_damaged");
     expect(etcd.range(LAYOUT.tokens).pairs).toEqual(before);
   }),
 );

@@ -18,8 +18,7 @@ test("scanning or paging through a large registry returns every token once", asy
   ];
   for (const token of tokens) {
     const value = JSON.stringify({
-      format: 1,
-      isHashed: true,
+      format: 2,
       index: 2,
       writes: [],
       state: { ...newCluster(3), token },

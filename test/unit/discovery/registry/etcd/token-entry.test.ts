@@ -1,13 +1,10 @@
 import * as fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { Layout } from "#discovery/registry/etcd/layout.ts";
 import { getEntryCluster, parseEntry } from "#discovery/registry/etcd/token-entry.ts";
 import type { Token } from "#discovery/rules/cluster.ts";
 import { requireOpen } from "#discovery/rules/cluster-rules.ts";
-import { prefixSpan } from "#etcd-api/client/keyspace.ts";
-import { Deployment, LAYOUT } from "#test/sim/registry/deployment.ts";
-import { newCompleteCluster, TOKEN } from "#test/unit/discovery/support/make.ts";
-import { OLD_CLUSTER, OLD_MEMBER } from "#test/unit/discovery/support/old-records.ts";
+import { listMembers, newCompleteCluster, newDnsCluster, TOKEN } from "#test/unit/discovery/support/make.ts";
 
 const record = { format: 2, index: 5, writes: ["a.1"], state: newCompleteCluster(3) };
 const text = JSON.stringify(record);
@@ -16,6 +13,14 @@ test("a record is read only under its own token and in a known format", () => {
   expect(parseEntry(TOKEN, text)).toEqual(record);
   expect(parseEntry("discovery/other" as Token, text)).toBeUndefined();
   expect(parseEntry(TOKEN, JSON.stringify({ ...record, format: 3 }))).toBeUndefined();
+  expect(parseEntry(TOKEN, JSON.stringify({ ...record, format: 1 }))).toBeUndefined();
+});
+
+test("a DNS token is rejected if version 0.5 has given a member another host name", () => {
+  const state = newDnsCluster(listMembers(1));
+  const members = state.members.map((member) => ({ ...member, hostLabel: "8e9e05c52164694d" }));
+  expect(parseEntry(TOKEN, JSON.stringify({ ...record, state }))).toBeDefined();
+  expect(parseEntry(TOKEN, JSON.stringify({ ...record, state: { ...state, members } }))).toBeUndefined();
 });
 
 test("a record with a damaged signed message is rejected, but one with an unknown report field is read", () => {
@@ -44,30 +49,4 @@ test("a record with a random value in any field is either rejected or safe to us
       for (const each of [name, ...peerUrls]) expect(each).toBeTypeOf("string");
   });
   fc.assert(property, { numRuns: 1000 });
-});
-
-test("a token that version 0.5 made permanent without rewriting it survives its expiry, and others do not", async () => {
-  const site = new Deployment();
-  onTestFinished(() => site.stop());
-  const { time, etcd } = site;
-  const createdAt = time.now;
-  const store = (digit: string, registeredAt: number): Token => {
-    const token = digit.repeat(32) as Token;
-    const members = [{ ...OLD_MEMBER, registeredAt }];
-    const state = { ...OLD_CLUSTER, token, createdAt, expiresAt: createdAt + 1000, members };
-    const value = JSON.stringify({ format: 1, isHashed: true, index: 3, writes: [], state });
-    etcd.write(
-      { type: "put", key: LAYOUT.tokenKey(token), value },
-      { type: "put", key: LAYOUT.dueKey("expire", state.expiresAt) + token, value: token },
-    );
-    return token;
-  };
-  const listed = store("a", createdAt);
-  const registered = store("b", createdAt + 1);
-  const { discovery } = await time.run(site.start());
-  await time.pass(2000);
-  await time.run(discovery.collectExpired());
-  expect(await time.run(discovery.tokens.find(listed))).toMatchObject({ cluster: { expiresAt: undefined } });
-  expect(await time.run(discovery.tokens.find(registered))).toMatchObject({ type: "gone" });
-  expect(etcd.range(prefixSpan(`${LAYOUT.prefix}expire/`)).count).toBe(0);
 });

@@ -75,8 +75,8 @@ describe("the registry file", () => {
     expect((await openStore(path)).load(cluster.token)).toEqual(cluster);
   });
 
-  test("is opened with full sync, WAL mode and an exclusive lock", async () => {
-    const db = await openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
+  test("is opened with full sync, WAL mode and an exclusive lock", () => {
+    const db = openRegistryFile(join(createTemporaryFolder(), "registry.db"), silentLogger);
     onTestFinished(() => {
       db.close();
     });
@@ -134,9 +134,9 @@ describe("opening the registry fails", () => {
     [
       "a newer version's registry",
       "registry_newer",
-      async (path) => {
+      (path) => {
         const db = new Database(path);
-        await migrate(db, silentLogger);
+        migrate(db, silentLogger);
         db.pragma("user_version = 99");
         db.close();
       },
@@ -179,7 +179,7 @@ describe("opening the registry fails", () => {
   test("on a newer format, and leaves the file unchanged", async () => {
     const path = join(createTemporaryFolder(), "registry.db");
     const db = new Database(path);
-    await migrate(db, silentLogger);
+    migrate(db, silentLogger);
     db.pragma("user_version = 999");
     db.close();
     const before = readFileSync(path);
